@@ -34,7 +34,7 @@ from swarmproof.load.engine.loop import engine_of_this_thread  # noqa: E402
 from swarmproof.load.recording import statistics as batches  # noqa: E402
 from swarmproof.load.recording.statistics import Tally  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
-from swarmproof.records.latency import LatencyStore  # noqa: E402
+from swarmproof.records.measurements.latency import LatencyStore  # noqa: E402
 from swarmproof.records.recorder import recorder  # noqa: E402
 
 WARM_UP_S = 1.0

@@ -14,10 +14,10 @@ from typing import Any
 
 import ryaml
 
-from swarmproof.new._api.bodies import BodyBuilder
-from swarmproof.new._api.candidates import find_candidates
-from swarmproof.new._api.description import Description, Unusable
-from swarmproof.new._api.parsing import parse
+from swarmproof.commands.new.api.bodies import BodyBuilder
+from swarmproof.commands.new.api.candidates import find_candidates
+from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.parsing import parse
 
 BUDGET_CPU_S = 2.0
 SIZE_BYTES = 20_000_000

@@ -1,4 +1,4 @@
-"""What it costs a store that its data lies on a disk of ours, which can lose its power (swarmproof/disks).
+"""What it costs a store that its data lies on a disk of ours, which can lose its power (swarmproof/targets/fuse).
 
     python -m benchmarks.disks [--rounds 60] [--seconds 0.25] [STORE ...]
 
@@ -18,13 +18,13 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
-from swarmproof.disks.disk import Disk, why_unavailable
-from swarmproof.plan.schema import parse_plan
 from swarmproof.protocols.kv import OK, PUT, KvRequest
 from swarmproof.running.building import build_targets
-from swarmproof.runtime.guard import Guard
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.fuse.disk import Disk, why_unavailable
+from swarmproof.targets.runtime.guard import Guard
 
 CLIENTS = 4
 KEYS = 100

@@ -23,7 +23,7 @@ from random import Random
 from benchmarks.parts import ROOT, Bounds, Server, measure_parts
 from swarmproof.protocols.envelope import EnvelopeCodec
 from swarmproof.protocols.f00d import Packet, encode_packet, new_msg_id
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 
 DEADLINE_S = 60.0
@@ -128,7 +128,7 @@ def acknowledgements(socks: list[socket.socket]) -> int:
 
 
 def measure_hostile(bounds: Bounds, short: bool) -> None:
-    command = [sys.executable, "-m", "swarmproof.cli", "integration-test", "--clients", "20"]
+    command = [sys.executable, "-m", "swarmproof.commands.cli", "integration-test", "--clients", "20"]
     command += ["--frames", "50" if short else "500", "--bad-clients", "200"]
     done = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=300, check=False)
     last = done.stdout.strip().splitlines()[-2:]

@@ -36,8 +36,8 @@ from swarmproof.judge.claims import KEYS
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
-from swarmproof.records.jsonl import read_jsonl, write_jsonl
-from swarmproof.records.operations import COMPLETE, FORMAT_VERSION, INVOKE, MAGIC, Operation, read_operations
+from swarmproof.records.histories.jsonl import read_jsonl, write_jsonl
+from swarmproof.records.histories.operations import COMPLETE, FORMAT_VERSION, INVOKE, MAGIC, Operation, read_operations
 
 _REPLY_NS: Final = 1_000_000  # each operation takes so long; its effect is somewhere in it
 _JSONL: Final = "history.jsonl"

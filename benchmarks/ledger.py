@@ -15,15 +15,15 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.long_run import measure
-from swarmproof.exit_codes import EXIT_INVALID
-from swarmproof.records._entry_values import Values, values_of
-from swarmproof.records._file_list import write_file_list
-from swarmproof.records.events import EventLog
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.ledgers import LedgerLog, Reading
-from swarmproof.records.operations import INFO, OK
+from swarmproof.core.exit_codes import EXIT_INVALID
+from swarmproof.records.histories.entry_values import Values, values_of
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.ledgers import LedgerLog, Reading
+from swarmproof.records.histories.operations import INFO, OK
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.report.ledgers import ledgers_of
+from swarmproof.records.storage.file_list import write_file_list
+from swarmproof.report.topics.ledgers import ledgers_of
 
 BUDGET_CPU_S, VALUES_BUDGET_CPU_S, BUDGET_MB = 10, 15, 1000
 WORKERS, CLIENTS, FAULTS = 4, 100, 10

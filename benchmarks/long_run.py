@@ -16,10 +16,10 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.histogram import Histogram
-from swarmproof.records.latency import LatencyLog
-from swarmproof.records.progress import ProgressWriter
+from swarmproof.records.measurements.histogram import Histogram
+from swarmproof.records.measurements.latency import LatencyLog
+from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.progress import ProgressWriter
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 
 #: The report's CPU time is limited as a multiple of decoding the files, since seconds depend on the machine.
@@ -37,8 +37,11 @@ for line in (run / "progress.jsonl").open("rb"):
     json.loads(line)
 """
 STEPS = {
-    "hlog": ["-c", _OPEN + "from swarmproof.fleet._recording.histograms import Results; Results().write(run, 0, 0.0)"],
-    "outages": ["-c", _OPEN + "from swarmproof.outages.costs import write_outages; write_outages(run)"],
+    "hlog": [
+        "-c",
+        _OPEN + "from swarmproof.load.fleet.recording.histograms import Results; Results().write(run, 0, 0.0)",
+    ],
+    "outages": ["-c", _OPEN + "from swarmproof.judge.outages.costs import write_outages; write_outages(run)"],
     "check": ["-m", "swarmproof", "check"],
     "report": ["-m", "swarmproof", "report"],
 }

@@ -18,8 +18,8 @@ from pathlib import Path
 
 import psutil
 
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 
 ROOT = Path(__file__).resolve().parent.parent

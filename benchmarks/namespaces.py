@@ -19,12 +19,12 @@ import time
 from contextlib import nullcontext
 from pathlib import Path
 
-from swarmproof.network.namespaces.entering import enter
-from swarmproof.network.namespaces.hub import Hub
-from swarmproof.network.packets import Impairment, Route
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import NodeSpec
-from swarmproof.runtime.process import LocalRuntime
+from swarmproof.targets.network.namespaces.entering import enter
+from swarmproof.targets.network.namespaces.hub import Hub
+from swarmproof.targets.network.packets import Impairment, Route
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import NodeSpec
+from swarmproof.targets.runtime.process import LocalRuntime
 
 MAX_ADDED_US = 10.0
 TRIPS = 50

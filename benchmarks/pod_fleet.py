@@ -17,7 +17,7 @@ from typing import Final
 
 import psutil
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.kubernetes import images
 from tests.kubernetes.cluster import CONTEXT, NODE, new_namespace
 

@@ -98,7 +98,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     medians: tuple[list[float], list[float]] = ([], [])
     with (
         process("swarmproof.servers.envelope", "--port", "0") as direct,
-        process("swarmproof.cli", "proxy", "--listen", "127.0.0.1:0", "--upstream", f"127.0.0.1:{direct}") as proxied,
+        process(
+            "swarmproof.commands.cli", "proxy", "--listen", "127.0.0.1:0", "--upstream", f"127.0.0.1:{direct}"
+        ) as proxied,
     ):
         for round_number in range(given.rounds):
             # The order changes each round, so that a machine that slows down does not favour one of them.

@@ -164,9 +164,9 @@ def _quantile(ordered: Sequence[int], share: float) -> float:
 def measure_throughput(kind: str, seconds: float, nodes_dir: Path) -> dict[str, Measured]:
     """All workloads on a fresh cluster."""
     from swarmproof.running.building import build_targets
-    from swarmproof.runtime.guard import Guard
     from swarmproof.targets.base import Context
     from swarmproof.targets.cluster import ClusterTarget
+    from swarmproof.targets.runtime.guard import Guard
     from swarmproof.targets.tables import TABLES
 
     table = TABLES[kind].model_validate({"kind": kind})

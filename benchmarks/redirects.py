@@ -12,8 +12,8 @@ import statistics
 import tempfile
 from contextlib import nullcontext
 
-from swarmproof.runtime._redirects import Redirect
-from swarmproof.runtime.guard import SCRIPT_PYTHON, Guard
+from swarmproof.targets.runtime.guard import SCRIPT_PYTHON, Guard
+from swarmproof.targets.runtime.sockets.redirects import Redirect
 
 #: It is its own server, so that only the redirection involves a second process.
 CLIENT = """

@@ -14,9 +14,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.ports import free_ports, is_free
-from swarmproof.runtime.process import ChildProcess
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import ChildProcess
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 
 SHOP = """
 import json, sys

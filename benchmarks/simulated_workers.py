@@ -18,9 +18,9 @@ import numpy as np
 import zmq
 
 from swarmproof.records.clock import clock_name
-from swarmproof.records.histogram import Histogram
-from swarmproof.records.latency import LatencyRecorder
-from swarmproof.records.offered import Offered
+from swarmproof.records.measurements.histogram import Histogram
+from swarmproof.records.measurements.latency import LatencyRecorder
+from swarmproof.records.measurements.offered import Offered
 
 HEARTBEAT_EVERY_S: Final = 1.0
 REPORT_EVERY_S: Final = 3.0

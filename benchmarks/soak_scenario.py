@@ -10,7 +10,7 @@ from greenlet import greenlet
 from locust import constant, events, task
 from locust.runners import MasterRunner
 
-from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.load.fleet import extension  # noqa: F401
 from swarmproof.users.envelope.user import EnvelopeUser
 
 COUNT_EVERY_S = 2.0

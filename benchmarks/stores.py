@@ -24,17 +24,17 @@ from pathlib import Path
 from typing import NamedTuple
 
 from swarmproof import CheckResult, PlanError, RunError, run_plan
-from swarmproof.plan.schema import Plan, built_in_plans, load_plan
 from swarmproof.running.building import build_targets
+from swarmproof.running.plan.schema import Plan, built_in_plans, load_plan
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.address import parse_store_host
-from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
-from swarmproof.stores.schemes import store_class
-from swarmproof.stores.store import Node, Store
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.address import parse_store_host
+from swarmproof.targets.stores.asyncio_store import LoneAsyncioStore, is_asyncio
+from swarmproof.targets.stores.schemes import store_class
+from swarmproof.targets.stores.store import Node, Store
 
 # Few enough that the store is measured and not the load generator.
 USERS = 4

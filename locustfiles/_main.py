@@ -8,7 +8,7 @@ The users are those of locustfiles/mixed.py. `[tool.locust]` in pyproject.toml n
 out of the scenarios of plans, and out of `locust -f locustfiles/`.
 """
 
-from swarmproof.fleet._startup.main_job import hand_over_to_supervisor
+from swarmproof.load.fleet.startup.main_job import hand_over_to_supervisor
 from swarmproof.locustfiles.mixed import MixedEnvelope, MixedF00D, MixedRaftKv, MixedWebSocketEcho, MixedWebSocketRpc
 
 USERS = (MixedEnvelope, MixedF00D, MixedWebSocketEcho, MixedWebSocketRpc, MixedRaftKv)

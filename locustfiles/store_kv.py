@@ -13,11 +13,11 @@ from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
-from swarmproof.stores.address import Login
-from swarmproof.stores.schemes import load_schemes, resolve_scheme, store_class
-from swarmproof.stores.store import Store
-from swarmproof.stores.systems import SYSTEMS
-from swarmproof.stores.url_check import check_url
+from swarmproof.targets.stores.address import Login
+from swarmproof.targets.stores.schemes import load_schemes, resolve_scheme, store_class
+from swarmproof.targets.stores.store import Store
+from swarmproof.targets.stores.systems import SYSTEMS
+from swarmproof.targets.stores.url_check import check_url
 from swarmproof.users.kv.mix import OPERATIONS
 from swarmproof.users.kv.raft import RaftKvUser, client_at
 from swarmproof.users.store.asyncio_loop import on_asyncio_thread

@@ -20,16 +20,16 @@ from pydantic import BaseModel
 from pydantic_core import PydanticUndefined
 
 import swarmproof
-from swarmproof import exit_codes
-from swarmproof.cli import app
+from swarmproof.commands.cli import app
+from swarmproof.core import exit_codes
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.judge._rules import DEFAULT_RULE, RULES
 from swarmproof.judge.claims import CLAIMS
-from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.load_tables import KubernetesTable, LoadTable, StageTable
-from swarmproof.plan.schema import Plan, built_in_plans
+from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
 from swarmproof.records.workloads import KEYS, SPECS
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.load_tables import KubernetesTable, LoadTable, StageTable
+from swarmproof.running.plan.schema import Plan, built_in_plans
+from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.tables import TABLES, ClusterTable
 
 ROOT: Final = Path(__file__).resolve().parent.parent

@@ -69,7 +69,7 @@ if [[ $coverage ]]; then
     # 95 % of the integration scenarios. What they consist of, whole: servers, users, acceptance tests.
     if [[ $name != unit && ! ${TESTS:-} ]]; then
         if ! $python -m coverage report --rcfile=scripts/coverage.ini --format=total --fail-under=95 \
-            --include='servers/*,users/*,locustfiles/*,swarmproof/acceptance/*' >"test-reports/coverage-$name.total"; then
+            --include='servers/*,users/*,locustfiles/*,swarmproof/commands/acceptance_tests/*' >"test-reports/coverage-$name.total"; then
             echo "servers, users and acceptance tests are covered to $(head -1 "test-reports/coverage-$name.total") %, less than 95" >&2
             ((status)) || status=1
         fi

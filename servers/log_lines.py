@@ -12,7 +12,7 @@ import sys
 import time
 from typing import TextIO
 
-from swarmproof.runtime.lost_output import write_or_drop
+from swarmproof.targets.runtime.lost_output import write_or_drop
 
 LEVELS = {"debug": 10, "info": 20, "warning": 30, "error": 40}
 # Enough to see who misbehaves and how; two hundred attackers reconnecting as fast as they can write no more.

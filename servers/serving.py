@@ -26,8 +26,8 @@ import gevent
 import gevent.event
 import gevent.socket
 
-from swarmproof.runtime.lost_output import ignore_write_errors, write_or_drop
 from swarmproof.servers.log_lines import log
+from swarmproof.targets.runtime.lost_output import ignore_write_errors, write_or_drop
 
 EXIT_OK = 0
 EXIT_CANNOT_SERVE = 3  # shared with the supervisor: the target itself never started

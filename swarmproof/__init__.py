@@ -44,17 +44,26 @@ Names are imported on first use, because the user classes import Locust, which m
 
 from __future__ import annotations
 
-from swarmproof.old_names import install as _install_import_hook
+from swarmproof.compat.import_hook import install as _install_import_hook
 
 _install_import_hook()  # also where the .pth file is not read, such as under `python -S`
 
-# This module loads at every start of Python (see old_names.py): `typing` alone would take longer than all of it.
+# Every start of Python loads this module for the import hook: `typing` alone would take longer than all of it.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-    from swarmproof.api.errors import OverrideError, RunError, RunTimeout
-    from swarmproof.api.result import (
+    from swarmproof.judge import check_history
+    from swarmproof.load.feeds.errors import FeedUsedUp
+    from swarmproof.load.feeds.feed import Feed
+    from swarmproof.load.metrics import Metric, group
+    from swarmproof.load.recording.failures import ServerError
+    from swarmproof.load.timing.rate_shape import RateShape
+    from swarmproof.protocols.calls.messages import ErrorReply, Push, Refusal
+    from swarmproof.records.histories.jsonl import read_jsonl
+    from swarmproof.records.histories.operations import Operation
+    from swarmproof.running.api.errors import OverrideError, RunError, RunTimeout
+    from swarmproof.running.api.result import (
         CheckResult,
         LedgerResult,
         MetricStats,
@@ -64,22 +73,13 @@ if TYPE_CHECKING:
         RunResult,
         ServiceStats,
     )
-    from swarmproof.api.runner import run_plan
-    from swarmproof.judge import check_history
-    from swarmproof.load._metrics import Metric, group
-    from swarmproof.load.feeds.errors import FeedUsedUp
-    from swarmproof.load.feeds.feed import Feed
-    from swarmproof.load.recording.failures import ServerError
-    from swarmproof.load.timing.rate_shape import RateShape
-    from swarmproof.plan.errors import PlanError
-    from swarmproof.protocols.calls.messages import ErrorReply, Push, Refusal
-    from swarmproof.records.jsonl import read_jsonl
-    from swarmproof.records.operations import Operation
-    from swarmproof.stores.store import NotDone
-    from swarmproof.users._grpc.user import GrpcUser
+    from swarmproof.running.api.runner import run_plan
+    from swarmproof.running.plan.errors import PlanError
+    from swarmproof.targets.stores.store import NotDone
     from swarmproof.users.envelope.user import EnvelopeUser
     from swarmproof.users.f00d.user import F00DUser
     from swarmproof.users.framed import FramedUser, Reply
+    from swarmproof.users.grpc.user import GrpcUser
     from swarmproof.users.http import FastHttpUser, FixedRequest
     from swarmproof.users.kv.raft import RaftKvUser
     from swarmproof.users.rpc.graphql import GraphQLWebSocketUser
@@ -92,7 +92,7 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.messages import WebSocketMessagesUser
     from swarmproof.users.websocket.rpc import WebSocketRpcUser
     from swarmproof.users.websocket.tools import WebSocketToolsUser
-    from swarmproof.workloads.ledger.invariants import invariant
+    from swarmproof.workloads.ledger.invariant_checks.invariants import invariant
     from swarmproof.workloads.ledger.ledger import Ledger
     from swarmproof.workloads.resources.resource import Resource
 
@@ -147,19 +147,19 @@ __all__ = [
 ]
 
 _HOMES = {
-    "run_plan": "api.runner",
-    "CheckResult": "api.result",
-    "LedgerResult": "api.result",
-    "MetricStats": "api.result",
-    "Outage": "api.result",
-    "ServiceStats": "api.result",
-    "Percentiles": "api.result",
-    "RequestStats": "api.result",
-    "RunResult": "api.result",
-    "OverrideError": "api.errors",
-    "RunError": "api.errors",
-    "RunTimeout": "api.errors",
-    "PlanError": "plan.errors",
+    "run_plan": "running.api.runner",
+    "CheckResult": "running.api.result",
+    "LedgerResult": "running.api.result",
+    "MetricStats": "running.api.result",
+    "Outage": "running.api.result",
+    "ServiceStats": "running.api.result",
+    "Percentiles": "running.api.result",
+    "RequestStats": "running.api.result",
+    "RunResult": "running.api.result",
+    "OverrideError": "running.api.errors",
+    "RunError": "running.api.errors",
+    "RunTimeout": "running.api.errors",
+    "PlanError": "running.plan.errors",
     "EnvelopeUser": "users.envelope.user",
     "F00DUser": "users.f00d.user",
     "FastHttpUser": "users.http",
@@ -167,12 +167,12 @@ _HOMES = {
     "FeedUsedUp": "load.feeds.errors",
     "FixedRequest": "users.http",
     "FramedUser": "users.framed",
-    "GrpcUser": "users._grpc.user",
+    "GrpcUser": "users.grpc.user",
     "Ledger": "workloads.ledger.ledger",
-    "Metric": "load._metrics",
-    "group": "load._metrics",
-    "Operation": "records.operations",
-    "NotDone": "stores.store",
+    "Metric": "load.metrics",
+    "group": "load.metrics",
+    "Operation": "records.histories.operations",
+    "NotDone": "targets.stores.store",
     "RaftKvUser": "users.kv.raft",
     "RateShape": "load.timing.rate_shape",
     "Reply": "users.framed",
@@ -192,8 +192,8 @@ _HOMES = {
     "WebSocketRpcUser": "users.websocket.rpc",
     "WebSocketToolsUser": "users.websocket.tools",
     "check_history": "judge",
-    "invariant": "workloads.ledger.invariants",
-    "read_jsonl": "records.jsonl",
+    "invariant": "workloads.ledger.invariant_checks.invariants",
+    "read_jsonl": "records.histories.jsonl",
 }
 
 
@@ -204,7 +204,7 @@ def __getattr__(name: str) -> Any:
     from importlib import import_module
 
     if name == "run_plan":
-        from swarmproof.runtime._platform import NEEDS_UNIX, can_supervise
+        from swarmproof.targets.runtime.platform_support import NEEDS_UNIX, can_supervise
 
         if not can_supervise():
             raise ImportError(NEEDS_UNIX)

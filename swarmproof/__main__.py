@@ -3,8 +3,8 @@
 import gc
 import sys
 
-from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.runtime._platform import NEEDS_UNIX, can_supervise
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.targets.runtime.platform_support import NEEDS_UNIX, can_supervise
 
 
 def main() -> None:
@@ -13,7 +13,7 @@ def main() -> None:
         sys.exit(EXIT_HARNESS)
     # Modules are never garbage: looking for it among them, while they load and at exit, is a tenth of `--help`.
     gc.disable()
-    from swarmproof.cli import main as run_command
+    from swarmproof.commands.cli import main as run_command
 
     gc.freeze()
     gc.enable()

@@ -32,23 +32,23 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from swarmproof.faults._plugin import Fault
-    from swarmproof.faults._recipes import Hold, Recipe
+    from swarmproof.core.registry import PluginError
     from swarmproof.faults.fault import Injection, NoEffect
     from swarmproof.faults.options import Option
+    from swarmproof.faults.plugin import Fault
+    from swarmproof.faults.recipes import Hold, Recipe
     from swarmproof.judge.checker import Asked, Checker
+    from swarmproof.judge.data.loss_counts import FinalReads, Losses, last_acknowledged
     from swarmproof.judge.foreign.events import Event
-    from swarmproof.judge.loss_counts import FinalReads, Losses, last_acknowledged
     from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
-    from swarmproof.records.operations import HistoryError
+    from swarmproof.records.histories.operations import HistoryError
     from swarmproof.records.workloads import WorkloadSpec
-    from swarmproof.registry import PluginError
-    from swarmproof.runtime.errors import TargetError
-    from swarmproof.stores.options import StoreOption
-    from swarmproof.stores.store import Node, NotDone, Preflight, Standing, Store
-    from swarmproof.stores.systems import CLOCK, DATA, LEADER, PEER_LINKS, Scheme, System
     from swarmproof.targets.base import Member
+    from swarmproof.targets.runtime.errors import TargetError
     from swarmproof.targets.simple_cluster import NodeLayout, SimpleCluster
+    from swarmproof.targets.stores.options import StoreOption
+    from swarmproof.targets.stores.store import Node, NotDone, Preflight, Standing, Store
+    from swarmproof.targets.stores.systems import CLOCK, DATA, LEADER, PEER_LINKS, Scheme, System
     from swarmproof.users.store.client import StoreClient as StoreClient  # noqa: PLC0414
     from swarmproof.users.store.workloads.base import Workload
     from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
@@ -94,21 +94,21 @@ __all__ = [
 ]
 
 _NAMES_BY_MODULE = {
-    "faults._plugin": "Fault",
-    "faults._recipes": "Hold Recipe",
+    "faults.plugin": "Fault",
+    "faults.recipes": "Hold Recipe",
     "faults.fault": "Injection NoEffect",
     "faults.options": "Option",
     "judge.checker": "Asked Checker",
     "judge.foreign.events": "Event",
-    "judge.loss_counts": "FinalReads Losses last_acknowledged",
+    "judge.data.loss_counts": "FinalReads Losses last_acknowledged",
     "judge.verdict": "INVALID UNKNOWN VALID Check",
-    "records.operations": "HistoryError",
+    "records.histories.operations": "HistoryError",
     "records.workloads": "WorkloadSpec",
-    "registry": "PluginError",
-    "runtime.errors": "TargetError",
-    "stores.options": "StoreOption",
-    "stores.store": "Node NotDone Preflight Standing Store",
-    "stores.systems": "CLOCK DATA LEADER PEER_LINKS Scheme System",
+    "core.registry": "PluginError",
+    "targets.runtime.errors": "TargetError",
+    "targets.stores.options": "StoreOption",
+    "targets.stores.store": "Node NotDone Preflight Standing Store",
+    "targets.stores.systems": "CLOCK DATA LEADER PEER_LINKS Scheme System",
     "targets.base": "Member",
     "targets.simple_cluster": "NodeLayout SimpleCluster",
     "users.store.workloads.base": "Workload",

@@ -10,15 +10,15 @@ from typing import Any, NoReturn
 
 import pytest
 
-from swarmproof.disks.disk import why_unavailable
-from swarmproof.network.namespaces import availability
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.systems.mysql.galera_programs import find_mariadb
 from swarmproof.systems.nats.target import find_nats
 from swarmproof.systems.postgres.programs import find_postgres
 from swarmproof.systems.rabbitmq.target import find_rabbitmq
 from swarmproof.systems.zookeeper.target import LIBRARY
 from swarmproof.targets.clocks import clock_library
+from swarmproof.targets.fuse.disk import why_unavailable
+from swarmproof.targets.network.namespaces import availability
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 
 #: program -> the distribution package that has it (.ci/run and .ci/stores install these)
 PACKAGES = {

@@ -25,7 +25,7 @@ import pytest
 from _pytest.faulthandler import fault_handler_stderr_fd_key
 from hypothesis import HealthCheck, settings
 
-from swarmproof.redaction.known import forget
+from swarmproof.core.redaction.known import forget
 from tests import components, jobs, performance, resume
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])

@@ -40,7 +40,7 @@ class Command(Process):
 
     def __init__(self, *arguments: str, directory: Path) -> None:
         self.mark = secrets.token_hex(8)
-        script = f"import os; os.chdir({str(directory)!r}); from swarmproof.cli import main; main()"
+        script = f"import os; os.chdir({str(directory)!r}); from swarmproof.commands.cli import main; main()"
         super().__init__([sys.executable, "-c", script, *arguments], env={MARK: self.mark})
 
     def read_until(self, text: str, deadline_s: float = 90.0) -> str:
@@ -57,7 +57,7 @@ def swarmproof(*arguments: str, directory: Path, timeout_s: float = 90.0) -> "su
     """Run a command to its end; asserts that it left no process behind."""
     mark = secrets.token_hex(8)
     done = subprocess.run(
-        [sys.executable, "-m", "swarmproof.cli", *arguments],
+        [sys.executable, "-m", "swarmproof.commands.cli", *arguments],
         cwd=directory,
         env={**os.environ, "PYTHONPATH": str(ROOT), MARK: mark},
         capture_output=True,

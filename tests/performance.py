@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.performance_report import (
+from swarmproof.records.measurements.performance_report import (
     REPORT_JSON,
     Samples,
     console_block,

@@ -29,7 +29,7 @@ import swarmproof
 
 ROOT = Path(__file__).resolve().parent.parent
 # Binds a child's life to the test's: one that is killed before its fixtures are torn down leaves nothing behind.
-LAUNCHER = Path(swarmproof.__file__).parent / "runtime" / "launcher.py"
+LAUNCHER = Path(swarmproof.__file__).parent / "targets/runtime/launcher.py"
 START_DEADLINE_S = 30.0  # room for a loaded machine; a healthy server needs half a second
 STOP_DEADLINE_S = 15.0  # the servers themselves drain at most 2 s
 CONDITION_DEADLINE_S = 20.0

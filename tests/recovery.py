@@ -6,8 +6,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.records.faults import read_faults
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import Command
 from tests.processes import wait_until

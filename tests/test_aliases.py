@@ -10,8 +10,8 @@ from unittest.mock import Mock
 import pytest
 from locust.env import Environment
 
-from swarmproof import cli
-from swarmproof.aliases.table import ARGUMENTS, NAMES
+from swarmproof.commands import cli
+from swarmproof.compat.aliases.table import ARGUMENTS, NAMES
 from swarmproof.load.connections.session import Session
 from swarmproof.load.engine.state import Batch
 from swarmproof.records.run_directory import RunDirectory

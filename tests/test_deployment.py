@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.fleet._monitoring.metrics import RunCollector
-from swarmproof.fleet._recording.generator_health import Health
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.latency import LatencyRecorder, LatencyStore
-from swarmproof.records.leadership import Leader, append_leader
-from swarmproof.records.offered import Offered
+from swarmproof.load.fleet.monitoring.metrics import RunCollector
+from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.offered import Offered
+from swarmproof.records.measurements.violations import PAYLOAD, ViolationLog
+from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import PAYLOAD, ViolationLog
 from tests.components import require, yaml_data
 from tests.processes import ROOT, ServerProcess
 from tests.servers.clients import http_request

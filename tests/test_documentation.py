@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from scripts import reference
-from swarmproof.outages.costs import COLUMNS
-from swarmproof.plan.schema import parse_plan
+from swarmproof.judge.outages.costs import COLUMNS
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.targets.tables import TABLES
 from tests.kubernetes.target_manifests import listed, service, workload, write_kubeconfig
 from tests.processes import ROOT

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.old_names import MOVED, PACKAGES, new_name
+from swarmproof.compat.import_hook import PACKAGES, new_name
+from swarmproof.compat.moved_modules import MOVED
 from tests.components import require
 from tests.processes import ROOT
 
@@ -60,7 +61,10 @@ def test_the_only_name_at_the_top_is_swarmproof(installed: Path) -> None:
     for room in ("users", "servers", "locustfiles"):
         assert modules(installed / "swarmproof" / room) == modules(ROOT / room)
     assert modules(ROOT / "swarmproof") - modules(installed / "swarmproof") == set()
-    assert (installed / "swarmproof" / "plans" / "demo.toml").is_file()
+    assert (installed / "swarmproof/running/plans/demo.toml").is_file()
+    for pattern in ("*.pyi", "*.[ch]", "*.template", "*.toml", "*.html", "*.css", "*.js"):
+        files = [path.relative_to(ROOT) for path in (ROOT / "swarmproof").rglob(pattern)]
+        assert [file for file in files if not (installed / file).is_file()] == []
 
 
 def test_old_names_are_todays_modules(installed: Path, tmp_path: Path) -> None:

@@ -10,9 +10,9 @@ from string import Template
 import psutil
 import pytest
 
-from swarmproof.runtime.lost_output import write_or_drop
-from swarmproof.runtime.ports import free_ports
 from swarmproof.servers.raft.inspect import EXIT_UNREADABLE
+from swarmproof.targets.runtime.lost_output import write_or_drop
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.components import require_pysyncobj
 from tests.processes import ROOT, Process, wait_until
 
@@ -41,7 +41,7 @@ COMMANDS = {
     "threshold": ("-m locust --headless -u 1 -t 1s --threshold 'p50<1ms'", 4),
 }
 LOCUSTFILE = """
-import locust, swarmproof.fleet.extension
+import locust, swarmproof.load.fleet.extension
 
 class Ticking(locust.User):
     wait_time = locust.constant(0.01)
@@ -73,7 +73,7 @@ def test_a_server_listens_and_ends_with_0(name: str, loss: str, tmp_path: Path) 
     if name == "pysyncobj":
         require_pysyncobj()
     if SERVERS[name] == "server.py":
-        template = (ROOT / f"swarmproof/new/templates/{name}/NAME_server.py.template").read_text()
+        template = (ROOT / f"swarmproof/commands/new/templates/{name}/NAME_server.py.template").read_text()
         (tmp_path / "server.py").write_text(Template(template).safe_substitute(name=name))
     port, peer_port = free_ports(2)
     with python(tmp_path, f"{SERVERS[name].format(peer_port=peer_port)} --port {port}", LOSSES[loss]) as server:

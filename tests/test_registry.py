@@ -1,7 +1,7 @@
 """Where the built-in entry points come from."""
 
+from swarmproof.core.registry import Registry
 from swarmproof.records.workloads import WorkloadSpec
-from swarmproof.registry import Registry
 
 
 def test_stale_metadata_of_a_checkout_hides_no_workload(tmp_path, monkeypatch):

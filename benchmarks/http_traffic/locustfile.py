@@ -11,7 +11,7 @@ from locust import constant, constant_throughput
 _module, _, _name = os.environ["TRAFFIC_CLIENT"].partition(".")
 Client: Any = getattr(importlib.import_module(_module), _name)
 if os.environ["TRAFFIC_TIMED"] == "True":
-    from swarmproof.fleet import extension  # noqa: F401  (adds --run-dir, which stores the histograms)
+    from swarmproof.load.fleet import extension  # noqa: F401  (adds --run-dir, which stores the histograms)
 THINK_S = float(os.environ["TRAFFIC_THINK_S"])
 # Stock Locust has no open loop; pacing each user is the closest to it.
 USER_RATE = int(os.environ["TRAFFIC_RATE"]) / int(os.environ["TRAFFIC_USERS"]) if _module == "locust" else 0

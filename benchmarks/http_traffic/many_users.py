@@ -13,7 +13,7 @@ from benchmarks.http_traffic.measure import running
 from benchmarks.http_traffic.nginx import serving
 from benchmarks.http_traffic.tools import Tool
 from benchmarks.http_traffic.traffic import InvalidRun, Traffic
-from swarmproof.records.latency import RESPONSE, LatencyStore
+from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 
 TOOLS: Final = ("swarmproof", "k6")

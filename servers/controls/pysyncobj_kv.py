@@ -45,8 +45,8 @@ from swarmproof.protocols.kv import (
     decode_request,
     encode_reply,
 )
-from swarmproof.runtime.lost_output import ignore_write_errors
 from swarmproof.servers.arguments import count, port_number
+from swarmproof.targets.runtime.lost_output import ignore_write_errors
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # it warns of its own use of pickle's internals

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.kv import Value, decode_request
-from swarmproof.runtime.lost_output import flush_or_drop, ignore_write_errors
 from swarmproof.servers.raft.disk_records import LogCorrupt
 from swarmproof.servers.raft.file_system import RealFiles
 from swarmproof.servers.raft.recovery import Recovered, WrongDirectory, recover
 from swarmproof.servers.raft.state_machine import KvStateMachine, SnapshotUnreadable
 from swarmproof.servers.raft.types import Entry
+from swarmproof.targets.runtime.lost_output import flush_or_drop, ignore_write_errors
 
 EXIT_UNREADABLE = 3
 DEFAULT_ENTRIES = 10

@@ -9,9 +9,9 @@ import typer
 import typer.core
 
 from swarmproof.commands.options import say, write
-from swarmproof.exit_codes import EXIT_INVALID
+from swarmproof.core.exit_codes import EXIT_INVALID
 from swarmproof.records.durations import parse_duration_s
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.runtime.errors import TargetError
 
 BAD_CLIENTS = "8"  # one of each kind in swarmproof.protocols.hostile
 
@@ -84,7 +84,7 @@ def integration_test(
 
     Example: `swarmproof integration-test --port 9000 --clients 20 --frames 50 --bad-clients 40`
     """
-    from swarmproof.acceptance.integration_test import integration_test as run_test
+    from swarmproof.commands.acceptance_tests.integration_test import integration_test as run_test
     from swarmproof.protocols.envelope_layout import Layout, parse_byte_order, parse_field_bytes
     from swarmproof.protocols.errors import LocalProtocolError
 
@@ -129,12 +129,12 @@ def election_test(
     if plan is not None:
         if ports is not None:
             raise TargetError("--ports cannot be used with a PLAN, which sets its own ports")
-        from swarmproof.acceptance.plan_election import plan_election_test
+        from swarmproof.commands.acceptance_tests.plan_election import plan_election_test
 
         raise typer.Exit(plan_election_test(plan, say, root=keep or Path("runs"), within_s=within))
     if within is not None:
         raise TargetError("--within needs a PLAN")
-    from swarmproof.acceptance.election_test import election_test as run_test
+    from swarmproof.commands.acceptance_tests.election_test import election_test as run_test
 
     raise typer.Exit(0 if run_test(write, ports=_ports(ports), directory=keep) else EXIT_INVALID)
 

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from swarmproof.commands.options import say
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.runtime.errors import TargetError
 
 
 def clean(
@@ -46,17 +46,17 @@ def clean(
         raise TargetError("--namespace and --run need a value")
     if force and run is None:
         raise TargetError("others may be using the cluster, so --force needs --run MARK; --dry-run lists the marks")
-    from swarmproof._kubernetes import Cluster
     from swarmproof.systems.kubernetes.leftovers import Cleaner
+    from swarmproof.targets.kubernetes_api import Cluster
 
     Cleaner(Cluster(context or "", kubeconfig), say, only=run or "", force=force, dry_run=dry_run).clean(namespace)
 
 
 def _clean_store(host: str, run: str | None, tls_ca: str | None, *, force: bool, dry_run: bool) -> None:
     from swarmproof.protocols.host import BadHost
-    from swarmproof.stores.address import PASSWORD_VARIABLE
-    from swarmproof.stores.housekeeping import ClusterError, Housekeeper
-    from swarmproof.stores.run_notes import RunNote, is_mark
+    from swarmproof.targets.stores.address import PASSWORD_VARIABLE
+    from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
+    from swarmproof.targets.stores.run_notes import RunNote, is_mark
 
     if run is not None and not is_mark(run):
         raise TargetError("--run takes the eight hex digits that the run's preflight printed")

@@ -13,8 +13,8 @@ def faults() -> None:
     Example: `swarmproof faults`
     """
     from swarmproof.faults.catalogue import CATALOGUE
-    from swarmproof.network.proxy.toxics import TOXICS
-    from swarmproof.network.proxy.toxics._http import EXAMPLES, REPLACE, STATUS
+    from swarmproof.targets.network.proxy.toxics import TOXICS
+    from swarmproof.targets.network.proxy.toxics.http import EXAMPLES, REPLACE, STATUS
 
     width = max(map(len, CATALOGUE))
     for name, kind in CATALOGUE.usable().items():
@@ -50,6 +50,6 @@ def proxy(
 
     Example: `swarmproof proxy --listen 127.0.0.1:9100 --upstream 127.0.0.1:9000 --toxic latency=50ms±10ms`
     """
-    from swarmproof.network.proxy.alone import serve_alone
+    from swarmproof.targets.network.proxy.alone import serve_alone
 
     raise typer.Exit(serve_alone(listen, upstream, toxics or [], say))

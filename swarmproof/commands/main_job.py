@@ -1,4 +1,4 @@
-"""The supervisor of the main job, which a plain `locust` command becomes (`swarmproof.fleet._startup.main_job`).
+"""The supervisor of the main job, which a plain `locust` command becomes (`swarmproof.load.fleet.startup.main_job`).
 
 python -P -m swarmproof.commands.main_job JOB LOCUST-ARGUMENT ...
 """
@@ -11,7 +11,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
-from swarmproof.runtime.program import Errors, run_as_program
+from swarmproof.targets.runtime.program import Errors, run_as_program
 
 NAME: Final = "main"
 #: `timeout` and `make` deliver one signal twice, to the process and to its group.
@@ -36,12 +36,12 @@ def _supervise() -> None:
     _stop_like_locust()
     # Imported here, where Ctrl-C is handled.
     from swarmproof.commands.options import RUNS
-    from swarmproof.fleet._recording.load_info import without_secrets
-    from swarmproof.fleet._startup.launch import Launch
-    from swarmproof.fleet._startup.run_directory import unused_directory
-    from swarmproof.plan.main_job import SHORTEST_WITH_KILL_S, Job, plan_text
-    from swarmproof.plan.schema import parse_plan
-    from swarmproof.report.printer import Printer
+    from swarmproof.load.fleet.recording.load_info import without_secrets
+    from swarmproof.load.fleet.startup.launch import Launch
+    from swarmproof.load.fleet.startup.run_directory import unused_directory
+    from swarmproof.report.text.printer import Printer
+    from swarmproof.running.plan.main_job import SHORTEST_WITH_KILL_S, Job, plan_text
+    from swarmproof.running.plan.schema import parse_plan
     from swarmproof.running.run import RunRequest, run
 
     job, arguments = Job(**json.loads(sys.argv[1])), sys.argv[2:]
@@ -63,7 +63,7 @@ def _supervise() -> None:
 
 
 def _user_errors() -> Errors:
-    from swarmproof.api.execution import PLAN_ERRORS
+    from swarmproof.running.api.execution import PLAN_ERRORS
 
     return PLAN_ERRORS
 

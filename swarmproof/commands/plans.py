@@ -37,9 +37,9 @@ class RunCommand(typer.core.TyperCommand):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         if {"-h", "--help"} & set(args) or not (args or Path("locust.conf").is_file()):
             return super().parse_args(ctx, args)
-        from swarmproof.api.execution import open_plan
         from swarmproof.commands.run_arguments import read_arguments
-        from swarmproof.report.printer import Printer
+        from swarmproof.report.text.printer import Printer
+        from swarmproof.running.api.execution import open_plan
 
         opener = ctx.meta[_OPENER] = functools.cache(open_plan)  # sorting the arguments and the run both need the plan
         answer = read_arguments(args, self.value_counts(), opener)
@@ -123,9 +123,9 @@ def run(
     """
     given = dict(locals())  # each override of `run_plan` is a parameter of the same name
 
-    from swarmproof.api.execution import run_in_process
-    from swarmproof.api.options import RunOptions
-    from swarmproof.plan.errors import PlanError
+    from swarmproof.running.api.execution import run_in_process
+    from swarmproof.running.api.options import RunOptions
+    from swarmproof.running.plan.errors import PlanError
 
     overrides = {name: given[name] for name in RunOptions.__annotations__}
     launch = context.meta.get(_LAUNCH, {}) if context else {}
@@ -143,7 +143,7 @@ def plans() -> None:
 
     Example: `swarmproof plans`
     """
-    from swarmproof.plan.schema import built_in_plans
+    from swarmproof.running.plan.schema import built_in_plans
 
     found = built_in_plans()
     width = max(map(len, found), default=0)

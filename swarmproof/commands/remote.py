@@ -9,10 +9,10 @@ from rich.console import Group
 from rich.live import Live
 from rich.text import Text
 
-from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.records.step_progress import ProgressWatch
-from swarmproof.report.printer import Printer, targets_table
-from swarmproof.runtime.control import ControlError, Reply, ask, find_run
+from swarmproof.report.text.printer import Printer, targets_table
+from swarmproof.targets.runtime.control import ControlError, Reply, ask, find_run
 
 REFRESH_S = 1.0
 STOPPED_WITHIN_S = 60.0

@@ -37,8 +37,8 @@ def check(
     """
     from swarmproof.judge.claims import known_claims
     from swarmproof.report.outcome import check_path
-    from swarmproof.report.printer import Printer
-    from swarmproof.report.progress_bar import progress_bar
+    from swarmproof.report.text.printer import Printer
+    from swarmproof.report.text.progress_bar import progress_bar
 
     claim = next((one for one in known_claims() if claims is not None and one == claims.replace("-", " ")), None)
     if claim is None and claims is not None:
@@ -72,8 +72,8 @@ def report(
     from swarmproof.commands.runs import report_runs
     from swarmproof.records.exports import write_exports
     from swarmproof.records.run_directory import RunDirectory
-    from swarmproof.report.printer import Printer
-    from swarmproof.report.progress_bar import progress_bar
+    from swarmproof.report.text.printer import Printer
+    from swarmproof.report.text.progress_bar import progress_bar
 
     printer = Printer()
     with progress_bar(run_dirs, printer):
@@ -101,8 +101,8 @@ def compare(
     Example: `swarmproof compare runs/20260101-120000-demo runs/latest --html compare.html --fail-if 'p99 > +10%'`
     """
     from swarmproof.commands.runs import compare_runs
-    from swarmproof.report.printer import Printer
-    from swarmproof.report.progress_bar import progress_bar
+    from swarmproof.report.text.printer import Printer
+    from swarmproof.report.text.progress_bar import progress_bar
 
     limits = fail_if or []
     printer = Printer()
@@ -122,10 +122,10 @@ def export(
 
     Example: `swarmproof export runs/latest -o - | head`
     """
-    from swarmproof.records._damage import open_salvaged
     from swarmproof.records.run_directory import RunDirectory
+    from swarmproof.records.storage.damage import open_salvaged
     from swarmproof.report.outcome import export as export_history
-    from swarmproof.report.printer import Printer
+    from swarmproof.report.text.printer import Printer
 
     count, where = export_history(run_dir, output)
     for problem in open_salvaged(RunDirectory.open(run_dir))[0].damage.values():

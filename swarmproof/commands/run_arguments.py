@@ -4,13 +4,13 @@ import os
 from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 
-from swarmproof.api.execution import _OpenedPlan, is_several, open_plan
-from swarmproof.fleet._startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
-from swarmproof.launcher.argument_check import check_arguments
-from swarmproof.launcher.scenarios import find_locustfiles, is_built_in
-from swarmproof.plan.early_environment import early_environment
-from swarmproof.plan.for_locustfile import LOCUSTFILE_SUFFIX
-from swarmproof.plan.schema import built_in_plans
+from swarmproof.load.fleet.startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
+from swarmproof.running.api.execution import _OpenedPlan, is_several, open_plan
+from swarmproof.running.launcher.argument_check import check_arguments
+from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.running.plan.early_environment import early_environment
+from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX
+from swarmproof.running.plan.schema import built_in_plans
 
 
 def read_arguments(

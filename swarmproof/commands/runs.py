@@ -7,16 +7,16 @@ from pathlib import Path
 
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.report import print_report
-from swarmproof.report.comparing import compare
+from swarmproof.report.comparison.comparing import compare
+from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
+from swarmproof.report.comparison.several_html import comparison_page, trend_page
+from swarmproof.report.comparison.several_text import comparison_lines, trend_lines
+from swarmproof.report.comparison.trend_of_runs import trend_of
 from swarmproof.report.contents import read_contents
-from swarmproof.report.gate import exit_code, judge_changes, read_change
-from swarmproof.report.lines import labelled
 from swarmproof.report.markdown import comparison_markdown, run_markdown
 from swarmproof.report.outcome import write_reports
-from swarmproof.report.printer import Printer
-from swarmproof.report.several_html import comparison_page, trend_page
-from swarmproof.report.several_text import comparison_lines, trend_lines
-from swarmproof.report.trend_of_runs import trend_of
+from swarmproof.report.text.lines import labelled
+from swarmproof.report.text.printer import Printer
 
 #: The page of several runs, in the folder that holds them all.
 TREND_HTML = "trend.html"

@@ -26,8 +26,8 @@ from swarmproof.commands.options import (
 )
 
 if TYPE_CHECKING:
-    from swarmproof.api.execution import _OpenedPlan
-    from swarmproof.search.series import Settings
+    from swarmproof.running.api.execution import _OpenedPlan
+    from swarmproof.running.search.series import Settings
 
 DEFAULT_BUDGET = "10m"
 DEFAULT_MAX_DISK = "1GB"
@@ -84,10 +84,10 @@ def capacity(
 
     Example: `swarmproof capacity locustfile.py --host http://127.0.0.1:8000 --threshold 'p99 < 200ms'`
     """
-    from swarmproof.plan.overrides import Overrides
-    from swarmproof.search.capacity.goal import Wishes
-    from swarmproof.search.capacity.results import find_capacity
-    from swarmproof.search.variants import BasePlan
+    from swarmproof.running.plan.overrides import Overrides
+    from swarmproof.running.search.capacity.goal import Wishes
+    from swarmproof.running.search.capacity.results import find_capacity
+    from swarmproof.running.search.variants import BasePlan
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     given = Overrides(
@@ -136,11 +136,11 @@ def explore(
 
     Example: `swarmproof explore plan.toml --for 10m`
     """
-    from swarmproof.plan.overrides import Overrides
-    from swarmproof.search.explore.explorer import Explorer, Scope, check_scope
-    from swarmproof.search.explore.results import summary_of
-    from swarmproof.search.series import Series
-    from swarmproof.search.variants import BasePlan
+    from swarmproof.running.plan.overrides import Overrides
+    from swarmproof.running.search.explore.explorer import Explorer, Scope, check_scope
+    from swarmproof.running.search.explore.results import summary_of
+    from swarmproof.running.search.series import Series
+    from swarmproof.running.search.variants import BasePlan
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     given = Overrides(
@@ -188,7 +188,7 @@ def shrink(
 
     Example: `swarmproof shrink runs/latest --write bug.toml`
     """
-    from swarmproof.search.shrink.results import shrink_run
+    from swarmproof.running.search.shrink.results import shrink_run
 
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     raise typer.Exit(shrink_run(run, plan, write, settings, private_logs=private_logs))
@@ -198,11 +198,11 @@ def repeat_run(
     plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: "_OpenedPlan | None" = None
 ) -> int:
     """Run `--repeat` with the parameters of `swarmproof run` in `given`. Returns the exit code. Raises PlanError."""
-    from swarmproof.api.options import RunOptions, as_json
-    from swarmproof.plan.errors import PlanError
-    from swarmproof.plan.overrides import Overrides
-    from swarmproof.search.repeat import repeat
-    from swarmproof.search.variants import BasePlan
+    from swarmproof.running.api.options import RunOptions, as_json
+    from swarmproof.running.plan.errors import PlanError
+    from swarmproof.running.plan.overrides import Overrides
+    from swarmproof.running.search.repeat import repeat
+    from swarmproof.running.search.variants import BasePlan
 
     for name in ("web", "dry_run", "expect_workers"):
         if given[name]:
@@ -219,11 +219,11 @@ def repeat_run(
 
 
 def _settings(out: Path, budget: str | None, max_disk: str | None, markdown: Path | None, **flags: bool) -> "Settings":
-    from swarmproof.network.proxy.toxics.values import parse_bytes
-    from swarmproof.plan.errors import PlanError
-    from swarmproof.plan.overrides import parsed
     from swarmproof.records.periods import parse_duration_s
-    from swarmproof.search.series import Settings
+    from swarmproof.running.plan.errors import PlanError
+    from swarmproof.running.plan.overrides import parsed
+    from swarmproof.running.search.series import Settings
+    from swarmproof.targets.network.proxy.toxics.values import parse_bytes
 
     budget_s = math.inf if budget is None else parsed("--for: ", parse_duration_s, budget)
     if budget_s <= 0:

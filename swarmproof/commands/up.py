@@ -4,18 +4,18 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from swarmproof.exit_codes import EXIT_VALID
-from swarmproof.plan._redacted import doubtful_values
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import SUFFIX, load_plan
+from swarmproof.core.exit_codes import EXIT_VALID
+from swarmproof.core.redaction.logs import set_logs_private
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.redaction._logs import set_logs_private
-from swarmproof.report.printer import Printer, targets_table
-from swarmproof.running._resolved import ResolvedPlan
+from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.running.building import EVERYTHING, table_for
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.redacted import doubtful_values
+from swarmproof.running.plan.schema import SUFFIX, load_plan
+from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.ending import Terminated, undisturbed
-from swarmproof.stores.systems import DATA
+from swarmproof.targets.runtime.ending import Terminated, undisturbed
+from swarmproof.targets.stores.systems import DATA
 from swarmproof.targets.tables import ClusterTable, DataTable, TargetTable
 
 LOOK_AT_SIGNALS_S = 1.0

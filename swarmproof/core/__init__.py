@@ -1,1 +1,4 @@
-"""Small definitions that any package may use. Nothing here imports another package of swarmproof."""
+"""Small parts that any package may use, such as units, exit codes, redaction and the registry of plugins.
+
+A module belongs here if several packages need it and it imports none of them.
+"""

@@ -1,1 +1,4 @@
-"""Faults as data: what can go wrong (catalogue), when it does (schedule), and what was seen to happen (engine)."""
+"""Faults: their interface (`fault`), the built-in `kinds`, and their `scheduling`.
+
+A fault that applies to only one product belongs in `systems`, and the means of causing one in `targets`.
+"""

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof.faults._plugin import prepare
+from swarmproof.core.registry import Registry
 from swarmproof.faults.fault import Fault
-from swarmproof.registry import Registry
+from swarmproof.faults.plugin import prepare
 
 CATALOGUE: Final = Registry("swarmproof.faults", Fault, prepare)
 

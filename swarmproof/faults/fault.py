@@ -1,6 +1,6 @@
 """The full fault interface, which the built-in kinds implement and the engine calls.
 
-Plugins subclass the smaller `swarmproof.plugins.Fault`, which `_plugin.py` adapts to this one. One instance serves all
+Plugins subclass the smaller `swarmproof.plugins.Fault`, which `plugin.py` adapts to this one. One instance serves all
 injections, so state belongs in `Injection.memory`.
 """
 
@@ -11,21 +11,21 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
-from swarmproof.disks.disk import Disk
-from swarmproof.faults._recipes import Recipe
 from swarmproof.faults.options import Option
+from swarmproof.faults.recipes import Recipe
 from swarmproof.faults.selection import Choice
-from swarmproof.network.links import CLIENTS, PEERS, Network
 from swarmproof.protocols.kv import GET, KvRequest
-from swarmproof.records._deploys import Deploy
-from swarmproof.stores import systems
+from swarmproof.records.run.deploys import Deploy
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import Names
+from swarmproof.targets.fuse.disk import Disk
 from swarmproof.targets.kv_client import KvUnavailable
+from swarmproof.targets.network.links import CLIENTS, PEERS, Network
+from swarmproof.targets.stores import systems
 
 if TYPE_CHECKING:
-    from swarmproof.faults.commands import Commands
+    from swarmproof.faults.kinds.commands import Commands
 
 # The two kinds of link. A target must have been started with them before a fault can act on them.
 PEER_LINKS: Final = PEERS
@@ -167,7 +167,7 @@ class Fault:
     recipes: Sequence[Recipe] | None = None
     # Whether an interrupted run waits for `end` before it stops the targets, since that may not undo the fault.
     _heals_before_shutdown = False
-    # Whether it accepts the options of `_deploy_options`.
+    # Whether it accepts the options of `kinds.deploy_options`.
     _deploys = False
 
     def __init_subclass__(cls) -> None:

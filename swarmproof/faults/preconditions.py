@@ -5,18 +5,18 @@ The targets of a planned fault get their links, disks and clocks from the plan, 
 
 from collections.abc import Mapping, Sequence
 
-from swarmproof.faults._applicability import NAMESPACES_HINT, check_applicable, no_route
-from swarmproof.faults._needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
+from swarmproof.faults.applicability import NAMESPACES_HINT, check_applicable, no_route
 from swarmproof.faults.fault import CLIENT_LINKS, WITH_LINKS
-from swarmproof.faults.packets import callers_of, network_of
-from swarmproof.faults.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.kinds.packets import callers_of, network_of
+from swarmproof.faults.kinds.sources import client_links
+from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
+from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import candidates, hit_by
-from swarmproof.faults.sources import client_links
-from swarmproof.network.links import CLIENTS, Network
-from swarmproof.network.packet_toxics import PACKET_TOXICS
-from swarmproof.network.packets import PacketNetwork
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
+from swarmproof.targets.network.links import CLIENTS, Network
+from swarmproof.targets.network.packet_toxics import PACKET_TOXICS
+from swarmproof.targets.network.packets import PacketNetwork
 
 
 def check_live(

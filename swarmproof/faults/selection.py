@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from swarmproof.runtime.errors import NoSuchTarget
-from swarmproof.runtime.node import State
-from swarmproof.stores.systems import _EXTERNAL, LEADER
 from swarmproof.targets.base import Member, Target, member_named
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.runtime.errors import NoSuchTarget
+from swarmproof.targets.runtime.node import State
+from swarmproof.targets.stores.systems import _EXTERNAL, LEADER
 
 _NODE = re.compile(r"(?:node\s*|n)?(\d+)")
 _OF_A_CLUSTER = re.compile(

@@ -1,4 +1,4 @@
-"""The judge: was every reply right, and is the history one that a correct store could have produced?
+"""The judge: from the records of a run to its verdict. Checks belong here, and they read nothing but records.
 
 A history becomes a verdict in this order:
 
@@ -11,7 +11,7 @@ Pure and offline: it reads a run directory (or a history) and writes verdict.jso
 
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 
 if TYPE_CHECKING:
     from swarmproof.judge.files import judge_file

@@ -8,40 +8,40 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge._older_data import keys_with_older_data
-from swarmproof.judge._older_objects import objects_with_older_data
-from swarmproof.judge._shared_keys import SharedKeys, shared_keys
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, Claim, claim_in, stated_in
+from swarmproof.judge.data.lost_writes import lost_writes
+from swarmproof.judge.data.older_data import keys_with_older_data
+from swarmproof.judge.data.older_objects import objects_with_older_data
+from swarmproof.judge.data.shared_keys import SharedKeys, shared_keys
+from swarmproof.judge.data.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.history import NEVER, NONE, Bools, History, Ints, Value, read_history, same
-from swarmproof.judge.lost_writes import lost_writes
 from swarmproof.judge.node_names import NodeNames
 from swarmproof.judge.order.linearizability import Limits, Linearizability, check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
+from swarmproof.judge.outages.affected import Clients
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.impact import RECOVERY_BOUND_S, Impact, _incidents_of, _unplanned, impacts_of
+from swarmproof.judge.outages.incidents import Incident
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, no_events, run_events
-from swarmproof.judge.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.verdict import Check, Examined, plural
-from swarmproof.outages._history import UserHistory
-from swarmproof.outages._incidents import Incident
-from swarmproof.outages.affected import Clients
-from swarmproof.outages.impact import RECOVERY_BOUND_S, Impact, _incidents_of, _unplanned, impacts_of
-from swarmproof.records._damage import cross_check, needs_cross_check, open_salvaged
-from swarmproof.records._formats import OBSERVATIONS_FORMAT, check_run_formats
-from swarmproof.records._load_kinds import SETUP_NOT_REPEATED
-from swarmproof.records._observations import Observation, read_observations
-from swarmproof.records._run_info import RunInfo
-from swarmproof.records._salvage import SalvagedRun, salvaging
-from swarmproof.records._traffic import TRAFFIC_JSON, Traffic, read_traffic
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.existing_clusters import CLUSTERS_JSON, ExistingCluster, read_clusters
-from swarmproof.records.faults import FaultPeriod, FaultRecord, read_faults
-from swarmproof.records.history import user_operations
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.leadership import Leader, read_leaders
-from swarmproof.records.ledgers import LEDGER
-from swarmproof.records.request_names import ADVICE, is_folded
+from swarmproof.records.histories.history import user_operations
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.request_names import ADVICE, is_folded
+from swarmproof.records.measurements.violations import Violation, read_violations
+from swarmproof.records.run.existing_clusters import CLUSTERS_JSON, ExistingCluster, read_clusters
+from swarmproof.records.run.faults import FaultPeriod, FaultRecord, read_faults
+from swarmproof.records.run.leadership import Leader, read_leaders
+from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
+from swarmproof.records.run.observations import Observation, read_observations
+from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run.traffic import TRAFFIC_JSON, Traffic, read_traffic
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
-from swarmproof.records.violations import Violation, read_violations
+from swarmproof.records.storage.damage import cross_check, needs_cross_check, open_salvaged
+from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, check_run_formats
+from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 from swarmproof.records.workloads import is_declared
 
 

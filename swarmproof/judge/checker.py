@@ -6,20 +6,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar, Final
 
+from swarmproof.core.registry import PluginError, load_class
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL, claim_for, conclude
+from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.formats import OWN, Format
 from swarmproof.judge.gaps import unproven
-from swarmproof.judge.loss_counts import end_ns
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
-from swarmproof.records.faults import FaultPeriod, _InjectedStatus
-from swarmproof.records.history import is_write
-from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.histories.history import is_write
+from swarmproof.records.histories.operations import OK, HistoryError
+from swarmproof.records.run.faults import FaultPeriod, _InjectedStatus
 from swarmproof.records.workloads import SPECS, installed
-from swarmproof.registry import PluginError, load_class
 
 #: `--initial` of keys that were absent at first, in histories whose recorder writes nothing for "absent".
 NIL: Final = ("nil", "null")

@@ -10,7 +10,7 @@ from typing import Any, Final, Literal, get_args
 
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID, Check, Claimed, Verdict
-from swarmproof.records._run_info import RunInfo
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import KEYS as KEYS  # noqa: PLC0414
 from swarmproof.records.workloads import installed, is_declared
 

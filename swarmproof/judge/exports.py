@@ -16,15 +16,15 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
 from swarmproof.judge.run_events import as_judged, as_line, gathered
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
-from swarmproof.records._formats import EXPORT_FORMAT
-from swarmproof.records._run_info import RunInfo
-from swarmproof.records.faults import FaultPeriod
-from swarmproof.records.history import user_operations
-from swarmproof.records.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
-from swarmproof.records.ledgers import LEDGER
-from swarmproof.records.operations import HistoryError, Operation, read_operations
+from swarmproof.records.histories.history import user_operations
+from swarmproof.records.histories.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
+from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.saved_files import opened_as_utf8
+from swarmproof.records.storage.formats import EXPORT_FORMAT
+from swarmproof.records.storage.saved_files import opened_as_utf8
 
 #: Far above the numbers that processes give their clients.
 _RENUMBERED_FROM: Final = 1 << 40

@@ -7,6 +7,7 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.registry import PluginError
 from swarmproof.judge.checker import NIL, Checker, Recording, checker_of, usable_checkers
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, stated_in, why_uncheckable
 from swarmproof.judge.exports import judge_export
@@ -16,10 +17,9 @@ from swarmproof.judge.foreign.formats import OWN, Format, beginning_of, first_of
 from swarmproof.judge.gaps import unproven, with_damaged_history
 from swarmproof.judge.judging import judge_operations
 from swarmproof.judge.verdict import Verdict
-from swarmproof.records._run_info import RunInfo
-from swarmproof.records.operations import OPS, HistoryError
+from swarmproof.records.histories.operations import OPS, HistoryError
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import SPECS
-from swarmproof.registry import PluginError
 
 #: So many operations tell what a history is about.
 _TELLING: Final = 1000

@@ -10,15 +10,15 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge._shared_keys import OF_TRANSACTIONS
 from swarmproof.judge.case import Case
+from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check
-from swarmproof.records._file_list import RECORDS_JSON
-from swarmproof.records._formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.clocks import CLOCKS_JSON
-from swarmproof.records.faults import _InjectedStatus
-from swarmproof.records.ledgers import LEDGER
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.run.faults import _InjectedStatus
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
+from swarmproof.records.storage.file_list import RECORDS_JSON
+from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.workloads import KEYS
 
 #: Checks that take the history for all that was sent.

@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from swarmproof.records.operations import FAIL, INFO, OK, HistoryError, Operation
+from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError, Operation
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]

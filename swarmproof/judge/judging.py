@@ -6,28 +6,19 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import (
-    _final_state,
-    _observations,
-    _records,
-    _services,
-    _targets,
+from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
+from swarmproof.judge.checks.availability import faults, liveness, services, targets
+from swarmproof.judge.checks.consistency import (
     beside_keys,
     duplicates,
     durability,
-    faults,
-    generator,
-    invariants,
+    final_state,
     linearizability,
-    liveness,
-    protocol,
     sequential,
-    thresholds,
-    user_code,
     values,
 )
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.claims import (
     KEYS,
     LINEARIZABLE,
@@ -41,14 +32,15 @@ from swarmproof.judge.claims import (
 )
 from swarmproof.judge.gaps import softened, with_damaged_history
 from swarmproof.judge.history import read_history
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
-from swarmproof.records._damage import open_salvaged
-from swarmproof.records._run_info import RunInfo
-from swarmproof.records.jsonl import JsonLines
-from swarmproof.records.ledgers import LEDGER
-from swarmproof.records.operations import HistoryError, Operation
+from swarmproof.records.histories.jsonl import JsonLines
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.operations import HistoryError, Operation
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.records.storage.damage import open_salvaged
 
 logger = logging.getLogger(__name__)
 
@@ -62,15 +54,15 @@ _OF_KEYS: Final[tuple[Callable[[Case], Check | None], ...]] = (
 )
 #: Those that need more of a run than its history.
 _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
-    _records.check,
+    records.check,
     protocol.check,
-    _final_state.check,
-    _targets.check,
+    final_state.check,
+    targets.check,
     faults.check,
     liveness.check,
-    _services.check,
+    services.check,
     user_code.check,
-    _observations.check,
+    observations.check,
     generator.check,
     thresholds.check,
 )
@@ -178,12 +170,12 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     checks = [*verdict.checks, *(check for check in of_keys if check.name not in answered)]
     if of_run is None:
         of_run = checks_of_run(case)
-    elif all(check.name != _records.NAME for check in of_run):  # an export's header can be damaged by itself
-        of_run = [*of_run, *_answers([_records.check], case)]
+    elif all(check.name != records.NAME for check in of_run):  # an export's header can be damaged by itself
+        of_run = [*of_run, *_answers([records.check], case)]
     checks += of_run
     if case.protocol is None:  # a history: most questions are not asked at all
         checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.check(case)]
-    verdict.checks = sorted(checks, key=lambda check: (check.name != _records.NAME, check.name != protocol.NAME))
+    verdict.checks = sorted(checks, key=lambda check: (check.name != records.NAME, check.name != protocol.NAME))
     verdict.invalid_keys = sorted({key for check in checks for key in check.invalid_keys})
     verdict.unknown_keys = sorted({key for check in checks for key in check.unknown_keys})
     verdict.operations = case.operations

@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from functools import cached_property
 from typing import Any
 
-from swarmproof.records._run_info import RunInfo
+from swarmproof.records.histories.writers import written_in
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
-from swarmproof.records.writers import written_in
 
 
 class NodeNames:

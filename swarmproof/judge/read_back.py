@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, plural
-from swarmproof.records._run_info import RunInfo
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import is_declared
 
 

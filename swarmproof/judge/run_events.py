@@ -14,10 +14,10 @@ from numpy.typing import NDArray
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.transactions.columns import without_gc
-from swarmproof.records.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
-from swarmproof.records.history import consumes, is_write
-from swarmproof.records.ledgers import LEDGER
-from swarmproof.records.operations import OK
+from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
+from swarmproof.records.histories.history import consumes, is_write
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.operations import OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import installed
 

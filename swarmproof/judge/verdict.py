@@ -9,9 +9,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from swarmproof.core.exit_codes import EXIT_HARNESS, _exit_code
 from swarmproof.core.listing import name_some
-from swarmproof.exit_codes import EXIT_HARNESS, _exit_code
-from swarmproof.records._observations import Observation
+from swarmproof.records.run.observations import Observation
 
 VALID = "valid"
 INVALID = "invalid"
@@ -96,7 +96,7 @@ class Claimed:
 
 @dataclass(frozen=True, slots=True)
 class _Ruling:
-    """An observation with its effect: "invalid", "unknown", "noted" or "explained". See `judge._accounting`."""
+    """An observation with its effect: "invalid", "unknown", "noted" or "explained". See `judge.observations.accounting`."""
 
     kind: str
     subject: str

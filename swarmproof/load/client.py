@@ -28,14 +28,14 @@ from swarmproof.load.connections.connection import Connection
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.locust_adapter.users import never_thinks
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import CheckFailed, ConnectFailed, RequestFailure, ServerError, ServerRefused
 from swarmproof.load.recording.requests import Recording
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
-from swarmproof.locust_adapter.users import never_thinks
-from swarmproof.records.call_outcomes import OBSERVERS, CallObserver
-from swarmproof.records.roles import Role
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.tracking.call_outcomes import OBSERVERS, CallObserver
 
 options.offer("receive_times")
 

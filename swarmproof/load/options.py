@@ -14,15 +14,15 @@ from importlib import resources
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof._web_guard import guard_web_ui
 from swarmproof.load.connections.base import REPLY_TIMEOUT_S
 from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
-from swarmproof.own_options import add_own_options, own_option
+from swarmproof.load.own_options import add_own_options, own_option
+from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.rates import parse_stages
-from swarmproof.stores.options import StoreOption
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.targets.stores.options import StoreOption
+from swarmproof.targets.stores.systems import SYSTEMS
 
 # Above this the pending map, not the wire, is what is measured; a server's own limits are far below.
 MAX_DEPTH: Final = 10_000

@@ -1,7 +1,7 @@
 """The task loop of our users."""
 
+from swarmproof.load.locust_adapter.task_loop import TaskLoop
 from swarmproof.load.timing.pace import Pace
-from swarmproof.locust_adapter.task_loop import TaskLoop
 
 
 class Tasks(TaskLoop):

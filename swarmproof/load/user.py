@@ -21,7 +21,6 @@ from locust import User, events
 from locust.exception import StopTest, StopUser
 from locust.user.wait_time import constant
 
-from swarmproof.fleet import _attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load import options
 from swarmproof.load.calls.hooks import defines
 from swarmproof.load.client import BaseClient
@@ -30,15 +29,24 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.descriptors import raise_descriptor_limit
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
+from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
+from swarmproof.load.locust_adapter.users import (
+    RUNNING,
+    STOPPING,
+    WAITING,
+    set_greenlet,
+    set_state,
+    set_task_set,
+    state_of,
+)
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.own_options import own_option
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.recording.requests import Recording
 from swarmproof.load.tasks import Tasks
 from swarmproof.load.timing import open_load, sharing  # noqa: F401  (sharing: the master and its workers agree)
 from swarmproof.load.timing.pace import Pace
 from swarmproof.load.timing.ramp_up import RampUpFreezer
-from swarmproof.locust_adapter.users import RUNNING, STOPPING, WAITING, set_greenlet, set_state, set_task_set, state_of
-from swarmproof.own_options import own_option
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
 from swarmproof.records.recorder import recorder
@@ -62,9 +70,9 @@ class ProtocolUser(User):
     client_class: ClassVar[type[BaseClient]]
     #: False keeps the class off a schedule of tasks. `swarmproof capacity` searches by rate if all classes have True.
     follows_rate: ClassVar[bool] = True
-    #: Whether `--rate` can count this class's requests; see `swarmproof.fleet._load.rate_scope`.
+    #: Whether `--rate` can count this class's requests; see `swarmproof.load.fleet.load_control.rate_scope`.
     _schedules_requests: ClassVar[bool] = True
-    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.fleet._conclusion.claims`.
+    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.load.fleet.conclusion.claims`.
     _checks_replies: ClassVar[bool] = True
     #: The URL schemes that `host` may have.
     schemes: ClassVar[tuple[str, ...]] = ("tcp",)

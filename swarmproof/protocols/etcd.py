@@ -23,6 +23,7 @@ from typing import Any, Final
 
 import orjson
 
+from swarmproof.core.redaction import redact
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.http1 import HttpResponse, ResponseDecoder, encode_post
 from swarmproof.protocols.kv import (
@@ -47,7 +48,6 @@ from swarmproof.protocols.kv import (
     Value,
     mistake_in,
 )
-from swarmproof.redaction import redact
 
 RANGE_PATH: Final = "/v3/kv/range"
 PUT_PATH: Final = "/v3/kv/put"

@@ -2,7 +2,7 @@
 
 An attack is a generator: it yields what to do to the connection (`Connect`, `Send`, `Receive`, `Pause`, `Leave`), is
 sent what came of it (`Answer`), and returns how the server took it (`Outcome`). Whoever has sockets plays it
-(`swarmproof.users.hostile` in greenlets, `swarmproof.acceptance.hostile_clients` in threads).
+(`swarmproof.users.hostile` in greenlets, `swarmproof.commands.acceptance_tests.hostile_clients` in threads).
 
 A server *handles* an attack when it does what the wire formats say: it answers what was slow but whole, refuses what
 is malformed, ends connections that stay silent or never read within its timeouts, and does not mind those that leave.

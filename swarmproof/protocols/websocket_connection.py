@@ -29,6 +29,7 @@ from websockets.http11 import Request, Response
 from websockets.protocol import Protocol, State
 from websockets.server import ServerProtocol
 
+from swarmproof.core.redaction import redact
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.websocket_events import (
     ABNORMAL_CLOSURE,
@@ -51,7 +52,6 @@ from swarmproof.protocols.websocket_events import (
     Pong,
     Text,
 )
-from swarmproof.redaction import redact
 
 try:
     from websockets.speedups import apply_mask

@@ -12,8 +12,8 @@ clock, with a bound on the error:
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
-from swarmproof.records._salvage import note_damage
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.records.storage.salvage import note_damage
 
 CLOCKS_JSON: Final = "clocks.json"
 

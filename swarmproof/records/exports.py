@@ -2,8 +2,8 @@
 
 import shlex
 
-from swarmproof.records._run_info import read_run_info
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
 
 
@@ -20,7 +20,7 @@ def write_tables(run: RunDirectory, store: LatencyStore) -> None:
 
 def write_exports(run: RunDirectory) -> None:
     """Write all exports from the run's records. Raises RunDirectoryError or OSError."""
-    from swarmproof.records.hlog import write_hlog  # its library would delay the start of a run
+    from swarmproof.records.measurements.hlog import write_hlog  # its library would delay the start of a run
 
     store = LatencyStore.load(run)
     write_tables(run, store)

@@ -9,17 +9,17 @@ from pathlib import Path
 from typing import Protocol
 from weakref import WeakSet
 
-from swarmproof.records._metrics import MetricRecorder
-from swarmproof.records.breakers import BreakerLog
-from swarmproof.records.events import EventLog
-from swarmproof.records.evidence import Evidence
-from swarmproof.records.histogram import GrowingHistogram
-from swarmproof.records.latency import LatencyLog, LatencyRecorder, warm_up
-from swarmproof.records.offered import Offered
-from swarmproof.records.operations import OperationLog
-from swarmproof.records.request_names import RequestNames
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import OperationLog
+from swarmproof.records.measurements.breakers import BreakerLog
+from swarmproof.records.measurements.evidence import Evidence
+from swarmproof.records.measurements.histogram import GrowingHistogram
+from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder, warm_up
+from swarmproof.records.measurements.metrics import MetricRecorder
+from swarmproof.records.measurements.offered import Offered
+from swarmproof.records.measurements.request_names import RequestNames
+from swarmproof.records.measurements.violations import ViolationLog
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import ViolationLog
 
 logger = logging.getLogger(__name__)
 

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from swarmproof.redaction import redact_data, remember
+from swarmproof.core.redaction import redact_data, remember
 
 RUN_JSON = "run.json"
 #: The key of run.json that has the checksum of its other values. Readers do not see it.

@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from swarmproof.registry import PluginError, Registry, check_items, check_references, load_class
+from swarmproof.core.registry import PluginError, Registry, check_items, check_references, load_class
 
 #: The default workload, operations on single keys. It has a file format of its own.
 KEYS: Final = "keys"

@@ -9,21 +9,20 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
+from swarmproof.core.redaction import redact_data
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records._damage import needs_cross_check, open_salvaged
-from swarmproof.records._formats import check_run_formats
-from swarmproof.records._observations import Observation, read_observations
-from swarmproof.records._run_info import RunInfo
-from swarmproof.records._salvage import SalvagedRun
-from swarmproof.records._service_kinds import EXIT
-from swarmproof.records.breakers import Breakers, read_breakers
-from swarmproof.records.faults import FaultRecord, read_faults
-from swarmproof.records.latency import FAILED, LatencyStore
-from swarmproof.records.leadership import Leader, read_leaders
-from swarmproof.records.operations import HistoryError
-from swarmproof.records.progress import read_totals
-from swarmproof.records.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
-from swarmproof.records.roles import Role
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.measurements.breakers import Breakers, read_breakers
+from swarmproof.records.measurements.latency import FAILED, LatencyStore
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.violations import Violation, read_violations
+from swarmproof.records.run.faults import FaultRecord, read_faults
+from swarmproof.records.run.leadership import Leader, read_leaders
+from swarmproof.records.run.observations import Observation, read_observations
+from swarmproof.records.run.progress import read_totals
+from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
+from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.records.run_directory import (
     CONTROL_SOCKET,
     COUNTEREXAMPLE_JSON,
@@ -34,12 +33,13 @@ from swarmproof.records.run_directory import (
     RunDirectory,
     RunDirectoryError,
 )
-from swarmproof.records.violations import Violation, read_violations
-from swarmproof.redaction import redact_data
-from swarmproof.report.failures import Failure, failures_of
+from swarmproof.records.storage.damage import needs_cross_check, open_salvaged
+from swarmproof.records.storage.formats import check_run_formats
+from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
+from swarmproof.report.topics.failures import Failure, failures_of
 
 #: What a file that was never written by us may raise when it is taken apart.
 BROKEN: Final = (

@@ -5,12 +5,12 @@ from typing import Any, Final
 from xml.etree import ElementTree
 
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
-from swarmproof.report._check_names import by_name
-from swarmproof.report._races import finding_lines, race_of
+from swarmproof.report.check_names import by_name
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.failures import failure_lines
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import threshold_verdict
+from swarmproof.report.topics.failures import failure_lines
+from swarmproof.report.topics.races import finding_lines, race_of
 from swarmproof.report.wording import encodable
 
 _TAGS: Final = {

@@ -9,17 +9,17 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from swarmproof.core.listing import and_more
-from swarmproof.report._compared_metrics import metric_rows
-from swarmproof.report._metrics import left_out, metric_table, selected
-from swarmproof.report._races import RACE_COLUMNS, Race, finding_lines, races_of
-from swarmproof.report.comparing import HONESTY, Comparison
-from swarmproof.report.console import report_lines
+from swarmproof.report.comparison.compared_metrics import metric_rows
+from swarmproof.report.comparison.comparing import HONESTY, Comparison
+from swarmproof.report.comparison.gate import FAILED, UNKNOWN, Outcome
+from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
-from swarmproof.report.gate import FAILED, UNKNOWN, Outcome
-from swarmproof.report.ledgers import _EDIT_COLUMNS, LEDGER_COLUMNS, _edit_rows, ledger_rows
-from swarmproof.report.several_text import pair_rows
-from swarmproof.report.table import COLUMNS, cells
-from swarmproof.report.terminal import printable
+from swarmproof.report.text.console import report_lines
+from swarmproof.report.text.terminal import printable
+from swarmproof.report.topics.ledgers import _EDIT_COLUMNS, LEDGER_COLUMNS, _edit_rows, ledger_rows
+from swarmproof.report.topics.metrics import left_out, metric_table, selected
+from swarmproof.report.topics.races import RACE_COLUMNS, Race, finding_lines, races_of
+from swarmproof.report.topics.table import COLUMNS, cells
 
 #: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
 MOST_OPERATIONS: Final = 40

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterable
 
-from swarmproof.records.latency import Summary
+from swarmproof.records.measurements.latency import Summary
 
 
 def duration(time_us: float, gap: str = "") -> str:

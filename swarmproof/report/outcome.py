@@ -10,7 +10,6 @@ from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import replaced_claims, write_verdict
-from swarmproof.records._formats import check_run_formats
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     REPORT_HTML,
@@ -18,11 +17,12 @@ from swarmproof.records.run_directory import (
     RunDirectory,
     RunDirectoryError,
 )
+from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping, objects
-from swarmproof.report.lines import _race_lines, because_lines, check_lines, closing_lines, explanation_lines
-from swarmproof.report.printer import Printer
 from swarmproof.report.result import result_of
+from swarmproof.report.text.lines import _race_lines, because_lines, check_lines, closing_lines, explanation_lines
+from swarmproof.report.text.printer import Printer
 
 EXPORT_NAME = "history.jsonl"
 

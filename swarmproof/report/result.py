@@ -7,12 +7,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, _exit_code
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, _exit_code
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
-from swarmproof.records._load_info import LocustExit
+from swarmproof.records.run.load_info import LocustExit
 from swarmproof.report.json_values import objects, texts
-from swarmproof.report.ledgers import _left_behind, follower_losses
 from swarmproof.report.numbers import count
+from swarmproof.report.topics.ledgers import _left_behind, follower_losses
 
 #: By exit code: the headline, and the verdict whose colour it has.
 _HEADLINES: Final[dict[int | None, tuple[str, str]]] = {

@@ -7,12 +7,12 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.outages._detection import IN_FLIGHT_S
-from swarmproof.outages.impact import IN_TURN
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.leadership import Leader
-from swarmproof.report.failures import cut
+from swarmproof.judge.outages.detection import IN_FLIGHT_S
+from swarmproof.judge.outages.impact import IN_TURN
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.leadership import Leader
 from swarmproof.report.numbers import count, duration, times_of
+from swarmproof.report.topics.failures import cut
 
 if TYPE_CHECKING:
     from swarmproof.report.contents import Contents

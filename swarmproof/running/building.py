@@ -4,14 +4,14 @@ from collections.abc import Collection, Sequence
 
 from pydantic import ValidationError
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.routes import routes_of
-from swarmproof.runtime.errors import TargetError
-from swarmproof.stores.systems import NAMESPACES, PACKETS, SYSTEMS
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.routes import routes_of
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.clocks import refuse_without_clocks
 from swarmproof.targets.disks import refuse_without_disks
+from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.service_links import ServiceLinks
+from swarmproof.targets.stores.systems import NAMESPACES, PACKETS, SYSTEMS
 from swarmproof.targets.tables import TABLES, ClusterTable, TargetTable
 
 _BY_RANK = sorted(SYSTEMS.usable(), key=lambda kind: SYSTEMS[kind].rank)

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from swarmproof.faults.schedule import ScheduledFault
-from swarmproof.plan.networks import NetworkChoice
-from swarmproof.plan.schema import Plan
+from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.records.periods import show_s
-from swarmproof.report.printer import Printer
-from swarmproof.running._resolved import ResolvedPlan
+from swarmproof.report.text.printer import Printer
+from swarmproof.running.plan.networks import NetworkChoice
+from swarmproof.running.plan.schema import Plan
+from swarmproof.running.resolved import ResolvedPlan
 
 
 def _print_plan(resolved: ResolvedPlan, printer: Printer) -> None:

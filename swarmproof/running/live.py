@@ -14,10 +14,10 @@ from rich.table import Table
 from rich.text import Text
 
 from swarmproof.core.listing import and_more
-from swarmproof.records.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.numbers import count, duration, rate, some
-from swarmproof.report.printer import Printer
-from swarmproof.report.terminal import printable
+from swarmproof.report.text.printer import Printer
+from swarmproof.report.text.terminal import printable
 from swarmproof.targets.cluster import ClusterTarget
 
 # In a pipe: often enough to see that it lives, rare enough to be read in a CI log.

@@ -6,14 +6,14 @@ Those in MULTI_TARGET ignore `--host` and need an option per target; its default
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.launcher._inspection import LocustfileInfo, inspect_locustfile
-from swarmproof.plan.outside import addresses_in
-from swarmproof.redaction import redact, remember
-from swarmproof.runtime.errors import TargetError
-from swarmproof.stores.systems import _EXTERNAL, SYSTEMS
+from swarmproof.core.redaction import redact, remember
+from swarmproof.running.launcher.inspection import LocustfileInfo, inspect_locustfile
+from swarmproof.running.plan.outside import addresses_in
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.references import expand
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.stores.systems import _EXTERNAL, SYSTEMS
 
 
 def _kinds_by_scenario() -> tuple[dict[str, tuple[str, ...]], dict[str, dict[str, tuple[str, ...]]]]:

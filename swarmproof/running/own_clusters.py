@@ -4,14 +4,14 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from swarmproof.fleet._startup.launch import Launch
-from swarmproof.launcher.locust_process import Load, LocustFleet
-from swarmproof.launcher.scenarios import is_built_in
-from swarmproof.plan.schema import Plan
+from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.running.launcher.locust_process import Load, LocustFleet
+from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.load_hosts import environment_for
+from swarmproof.running.plan.schema import Plan
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.node import NodeSpec
 from swarmproof.targets.own_cluster import OwnCluster
+from swarmproof.targets.runtime.node import NodeSpec
 
 
 def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:

@@ -1,8 +1,13 @@
 """Prints the performance report that F00D users have left in the run directory."""
 
-from swarmproof.records.performance_report import RUN_REPORT_JSON, PerformanceReportError, console_block, read_report
+from swarmproof.records.measurements.performance_report import (
+    RUN_REPORT_JSON,
+    PerformanceReportError,
+    console_block,
+    read_report,
+)
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.printer import Printer
+from swarmproof.report.text.printer import Printer
 
 
 def print_performance_report(run: RunDirectory, printer: Printer) -> bool:

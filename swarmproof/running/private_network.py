@@ -7,16 +7,16 @@ from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.network.namespaces.entering import enter
-from swarmproof.network.namespaces.forwarding import LOOPBACK, TCP, UDP, Forwarder, new_listeners, udp_listeners
-from swarmproof.plan.networks import NetworkChoice
-from swarmproof.plan.outside import local_ports
-from swarmproof.plan.schema import Plan
-from swarmproof.runtime.errors import TargetError
+from swarmproof.running.plan.networks import NetworkChoice
+from swarmproof.running.plan.outside import local_ports
+from swarmproof.running.plan.schema import Plan
 from swarmproof.targets.base import Context, Target
+from swarmproof.targets.network.namespaces.entering import enter
+from swarmproof.targets.network.namespaces.forwarding import LOOPBACK, TCP, UDP, Forwarder, new_listeners, udp_listeners
+from swarmproof.targets.runtime.errors import TargetError
 
 if TYPE_CHECKING:
-    from swarmproof.network.namespaces.hub import Hub
+    from swarmproof.targets.network.namespaces.hub import Hub
 
 ADDRESS_NOTE: Final = (
     f"nodes have network namespaces: 198.18.0.x works only inside the run; use their forwarded ports on {LOOPBACK}"
@@ -61,7 +61,7 @@ class PrivateNetwork:
             raise TargetError(f"cannot set up the network namespaces: {error.strerror or error}") from error
 
     def create_hub(self, context: Context) -> "Hub":
-        from swarmproof.network.namespaces.hub import Hub  # most runs never need it
+        from swarmproof.targets.network.namespaces.hub import Hub  # most runs never need it
 
         self._hub = Hub(context.guard, context.nodes_dir, context.on_death)
         return self._hub

@@ -3,7 +3,7 @@
 import time
 from typing import Final
 
-from swarmproof.records.faults import read_faults
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.supervisor import Supervisor
 

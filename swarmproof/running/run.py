@@ -7,25 +7,25 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from swarmproof.faults._deployment import prepare_deploys
+from swarmproof.core.redaction.logs import set_logs_private
+from swarmproof.faults.kinds.deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.redaction._logs import set_logs_private
 from swarmproof.report.contents import Contents
-from swarmproof.report.printer import Printer, targets_table
-from swarmproof.running._load import choose_hosts
-from swarmproof.running._request import HarnessFailed, LoadRefused, RunRequest
-from swarmproof.running._resolved import NO_RUN_TIME, ResolvedPlan
-from swarmproof.running._session import Session
+from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.running.dry_run import _print_plan
+from swarmproof.running.load import choose_hosts
 from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.performance_report import print_performance_report
+from swarmproof.running.request import HarnessFailed, LoadRefused, RunRequest
+from swarmproof.running.resolved import NO_RUN_TIME, ResolvedPlan
+from swarmproof.running.session import Session
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
-from swarmproof.runtime.ending import Terminated, undisturbed
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.runtime.ending import Terminated, undisturbed
+from swarmproof.targets.runtime.errors import TargetError
 
 if TYPE_CHECKING:
-    from swarmproof.running._pod_workers import PodWorkers
+    from swarmproof.running.pod_workers import PodWorkers
 
 __all__ = ["HarnessFailed", "LoadRefused", "RunRequest", "Session", "run", "supervise"]
 
@@ -81,7 +81,7 @@ def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
 def _pod_workers(resolved: ResolvedPlan, printer: Printer) -> "PodWorkers | None":
     if (table := resolved.plan.load.kubernetes) is None:
         return None
-    from swarmproof.running._pod_workers import PodWorkers  # other runs need not import it
+    from swarmproof.running.pod_workers import PodWorkers  # other runs need not import it
 
     return PodWorkers(resolved, table, printer)
 

@@ -11,12 +11,11 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
-from swarmproof.faults import power
-from swarmproof.faults.schedule import ScheduledFault
-from swarmproof.fleet._startup.launch import Launch
-from swarmproof.plan._redacted import text_without_secrets
-from swarmproof.plan.schema import Plan
-from swarmproof.records._run_info import (
+from swarmproof.core.redaction import redact_data
+from swarmproof.faults.kinds import power
+from swarmproof.faults.scheduling.schedule import ScheduledFault
+from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.run.run_info import (
     AdviceInfo,
     EvidenceBounds,
     Machine,
@@ -27,13 +26,14 @@ from swarmproof.records._run_info import (
     StoredPlan,
     TargetInfo,
 )
-from swarmproof.redaction import redact_data
+from swarmproof.running.plan.redacted import text_without_secrets
+from swarmproof.running.plan.schema import Plan
 from swarmproof.running.services import start_time_s
-from swarmproof.stores.advice import open_advice
-from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.own_cluster import OwnCluster
+from swarmproof.targets.stores.advice import open_advice
+from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.tables import StoreTable
 
 PACKAGES = ("swarmproof", "locust", "gevent", "msgpack", "websockets", "numpy")

@@ -8,14 +8,14 @@ from graphlib import TopologicalSorter
 from typing import Final
 from weakref import WeakKeyDictionary
 
-from swarmproof.plan.graph import Edges
-from swarmproof.runtime.ending import undisturbed
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.memory import start_or_run
-from swarmproof.runtime.process import State
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.running.plan.graph import Edges
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import settle_disks
+from swarmproof.targets.runtime.ending import undisturbed
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.memory import start_or_run
+from swarmproof.targets.runtime.process import State
+from swarmproof.targets.stores.systems import SYSTEMS
 
 _POLL_S: Final = 0.05
 #: A start that does not notice the end of its processes by then is abandoned. The guard ends what it still starts.

@@ -12,31 +12,31 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
-from swarmproof.faults.commands import Commands
-from swarmproof.faults.engine import FaultEngine
-from swarmproof.faults.probe import PROBE_KEY, Probe
-from swarmproof.faults.probe_history import SupervisorHistory
-from swarmproof.faults.schedule import parse_fault
-from swarmproof.fleet._startup.launch import Launch
-from swarmproof.network.links import LinkControl, NetworkFactory, is_client_link
-from swarmproof.outages.impact import RECOVERY_BOUND_S
-from swarmproof.plan._services import Services
-from swarmproof.plan.outside import assigned_ports
-from swarmproof.records.faults import FaultRecord, append_fault
+from swarmproof.faults.kinds.commands import Commands
+from swarmproof.faults.scheduling.engine import FaultEngine
+from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
+from swarmproof.faults.scheduling.probe_history import SupervisorHistory
+from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.judge.outages.impact import RECOVERY_BOUND_S
+from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.printer import Printer
-from swarmproof.running._resolved import ResolvedPlan
-from swarmproof.running._service_watch import ServiceWatch
-from swarmproof.running._thread_errors import observe_thread_errors
+from swarmproof.report.text.printer import Printer
 from swarmproof.running.building import build_targets
+from swarmproof.running.plan.outside import assigned_ports
+from swarmproof.running.plan.services import Services
 from swarmproof.running.private_network import ADDRESS_NOTE, PrivateNetwork, enter_if_chosen
-from swarmproof.running.sampler import Sampler
+from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.control import ControlError, ControlServer, Reply, Request
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import Node, State
+from swarmproof.running.thread_errors import observe_thread_errors
+from swarmproof.running.watch.sampler import Sampler
+from swarmproof.running.watch.service_watch import ServiceWatch
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
+from swarmproof.targets.network.links import LinkControl, NetworkFactory, is_client_link
+from swarmproof.targets.runtime.control import ControlError, ControlServer, Reply, Request
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import Node, State
 from swarmproof.targets.tables import TargetTable
 
 

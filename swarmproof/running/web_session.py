@@ -8,17 +8,17 @@ import threading
 import time
 from typing import Any, Final
 
-from swarmproof.exit_codes import EXIT_HARNESS, _worst
-from swarmproof.faults.schedule import build_schedule
-from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.main_job import leader_kills
-from swarmproof.records._run_info import RunInfo, read_run_info
+from swarmproof.core.exit_codes import EXIT_HARNESS, _worst
+from swarmproof.faults.scheduling.schedule import build_schedule
+from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.report._junit_file import WorstTest
-from swarmproof.running._session import LOOK_AGAIN_S, Session
+from swarmproof.report.junit_file import WorstTest
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.performance_report import print_performance_report
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.main_job import leader_kills
 from swarmproof.running.run_facts import facts_at_start
+from swarmproof.running.session import LOOK_AGAIN_S, Session
 
 #: Locust writes a line of progress every second during a test. After this long without one, the test has ended.
 SILENT_S: Final = 15.0

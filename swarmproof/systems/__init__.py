@@ -1,1 +1,4 @@
-"""The built-in systems under test, one folder each. General code finds them through entry points."""
+"""The built-in systems under test. Everything that is specific to one product belongs in its folder here.
+
+General code finds them through entry points, and never imports them.
+"""

@@ -1,1 +1,5 @@
-"""Systems under test: started as processes, waited for until they answer, watched, stopped, and never left behind."""
+"""What any system under test needs to be started, reached, disturbed and removed. Products belong in `systems`.
+
+The modules here define targets and clusters. They build on `runtime` (processes), `network` (proxies and namespaces),
+`fuse` (disks that can fail), `kubernetes_api`, and `stores` (the interface of a store's client).
+"""

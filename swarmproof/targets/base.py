@@ -7,28 +7,28 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from urllib.parse import urlsplit
 
-from swarmproof.disks.disk import Disk
-from swarmproof.network._outside import Reachability
-from swarmproof.network.links import Network
-from swarmproof.network.packets import PacketNetwork
-from swarmproof.records._observations import Observation
-from swarmproof.redaction import redact
-from swarmproof.runtime._loopback import CONNECT_TIMEOUT_S as CONNECT_TIMEOUT_S  # noqa: PLC0414  released here
-from swarmproof.runtime._loopback import LOOPBACK as LOOPBACK  # noqa: PLC0414
-from swarmproof.runtime._loopback import accepts as accepts  # noqa: PLC0414
-from swarmproof.runtime.errors import NoSuchTarget
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import Node, NodeSpec, Runtime
-from swarmproof.runtime.process import ChildProcess, LocalRuntime
-from swarmproof.stores.advice import Advice
-from swarmproof.stores.systems import CLOCK, SYSTEMS
-from swarmproof.targets._rollouts import Rollout, Site, Version
+from swarmproof.core.redaction import redact
+from swarmproof.records.run.observations import Observation
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks
+from swarmproof.targets.fuse.disk import Disk
+from swarmproof.targets.network.links import Network
+from swarmproof.targets.network.outside import Reachability
+from swarmproof.targets.network.packets import PacketNetwork
 from swarmproof.targets.references import Referable
+from swarmproof.targets.rollouts import Rollout, Site, Version
+from swarmproof.targets.runtime.errors import NoSuchTarget
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import Node, NodeSpec, Runtime
+from swarmproof.targets.runtime.process import ChildProcess, LocalRuntime
+from swarmproof.targets.runtime.sockets.loopback import CONNECT_TIMEOUT_S as CONNECT_TIMEOUT_S  # noqa: PLC0414  released here
+from swarmproof.targets.runtime.sockets.loopback import LOOPBACK as LOOPBACK  # noqa: PLC0414
+from swarmproof.targets.runtime.sockets.loopback import accepts as accepts  # noqa: PLC0414
+from swarmproof.targets.stores.advice import Advice
+from swarmproof.targets.stores.systems import CLOCK, SYSTEMS
 
 if TYPE_CHECKING:
-    from swarmproof.network.namespaces.hub import Hub
+    from swarmproof.targets.network.namespaces.hub import Hub
 
 # From start to answering: a loaded 2-core machine imports gevent in about 1 s; the rest is room.
 READY_WITHIN_S = 30.0
@@ -177,7 +177,7 @@ class Target(ABC):
     _members: Sequence[Member]
     #: Where faults can impair its packets; None on loopback.
     packet_network: PacketNetwork | None = None
-    #: The remedies that the store's documentation recommends, by finding (`swarmproof.stores.advice` has the names).
+    #: The remedies that the store's documentation recommends, by finding (`swarmproof.targets.stores.advice` has the names).
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
     words: ClassVar[Mapping[str, str]] = {}

@@ -17,10 +17,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from swarmproof.runtime.compiled import compiled
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.systems import CLOCK, SYSTEMS
+from swarmproof.targets.runtime.compiled import compiled
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.systems import CLOCK, SYSTEMS
 
 if TYPE_CHECKING:
     from swarmproof.targets.base import Member

@@ -9,12 +9,7 @@ from pathlib import Path
 from typing import Any, ClassVar, TypeVar
 from urllib.parse import urlsplit
 
-from swarmproof.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
-from swarmproof.redaction._logs import are_logs_private
-from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
-from swarmproof.runtime.ports import free_ports, is_free, require_free
-from swarmproof.runtime.process import State
-from swarmproof.stores.systems import LEADER, REPLICATED, SYSTEMS
+from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
@@ -28,6 +23,11 @@ from swarmproof.targets.clocks import give_clocks
 from swarmproof.targets.disks import check_disk, put_on_disks, settle_disks
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, NodeConnection
 from swarmproof.targets.leader_watch import ClusterWatch, Leadership
+from swarmproof.targets.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
+from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.process import State
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free, require_free
+from swarmproof.targets.stores.systems import LEADER, REPLICATED, SYSTEMS
 
 LEADER_WITHIN_S = 15.0  # at most 2 s on a quiet machine; the rest is room for a loaded one
 STATUS_TIMEOUT_S = 1.0

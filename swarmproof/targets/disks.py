@@ -17,13 +17,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 from weakref import WeakSet
 
-from swarmproof.disks.disk import Disk, DiskError, why_unavailable
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse.disk import Disk, DiskError, why_unavailable
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
 
 if TYPE_CHECKING:
-    from swarmproof.runtime.node import Node
     from swarmproof.targets.base import Member
+    from swarmproof.targets.runtime.node import Node
 
 Names = Literal["journal", "strict"]
 #: Any sync makes all names durable, as on ext4; or only that of their directory.

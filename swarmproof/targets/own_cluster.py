@@ -13,13 +13,8 @@ from typing import Annotated, Any, Final, NoReturn
 
 from pydantic import BeforeValidator
 
-from swarmproof.redaction import redact
-from swarmproof.redaction._logs import quote_output
-from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.node import Node, NodeSpec, State
-from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.process import LocalRuntime, describe_log
-from swarmproof.stores.systems import LEADER
+from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.logs import quote_output
 from swarmproof.targets import role_server
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
@@ -36,6 +31,11 @@ from swarmproof.targets.role_sources import (
     log_pattern,
 )
 from swarmproof.targets.roles import Roles
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.node import Node, NodeSpec, State
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+from swarmproof.targets.runtime.process import LocalRuntime, describe_log
+from swarmproof.targets.stores.systems import LEADER
 
 ELECTED_WITHIN_S: Final = 30.0
 LEADER_FORMS: Final = "'log:REGEX', or a command that exits with 0 at the leader"

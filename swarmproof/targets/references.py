@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final, NamedTuple, Protocol
 
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.runtime.errors import TargetError
 
 #: `{NAME.FIELD}` with one of these fields is a reference even if NAME is no target, so that a typing error is found.
 _COMMON_FIELDS: Final = ("url", "host", "port", "user", "database", "nodes")

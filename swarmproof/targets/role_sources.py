@@ -9,16 +9,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.registry import load_class
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.registry import load_class
-from swarmproof.stores.address import parse_store_host
-from swarmproof.stores.schemes import scheme_of, store_class
-from swarmproof.stores.store import Node
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable, NodeConnection, NodeStatus
 from swarmproof.targets.leader_watch import ANSWER_WITHIN_S, LEADER
 from swarmproof.targets.roles import FOLLOWER
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.address import parse_store_host
+from swarmproof.targets.stores.schemes import scheme_of, store_class
+from swarmproof.targets.stores.store import Node
 
 LOG: Final = "log:"
 _MAX_LINE_BYTES: Final = 64 * 1024

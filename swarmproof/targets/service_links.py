@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence, Set
 from functools import cache
 from typing import Final
 
-from swarmproof.network.links import CLIENTS, Network, link_name, service_link
 from swarmproof.targets.base import Member, Target
+from swarmproof.targets.network.links import CLIENTS, Network, link_name, service_link
 from swarmproof.targets.references import Referable
 
 _PORT: Final = re.compile(r"(?:^|(?<=[:=,]))\d+(?![\w.@])")

@@ -6,17 +6,17 @@ from os import PathLike
 from pathlib import Path
 from typing import ClassVar, NamedTuple
 
+from swarmproof.core.registry import PluginError, check_method, load_class
 from swarmproof.protocols.kv import GET, PUT
-from swarmproof.registry import PluginError, check_method, load_class
-from swarmproof.runtime.errors import TargetNotReady
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.store import Store
-from swarmproof.stores.systems import SYSTEMS
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import STATUS_TIMEOUT_S, ClusterMember
 from swarmproof.targets.kv_client import KvUnavailable
+from swarmproof.targets.runtime.errors import TargetNotReady
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import Setting, StoreTarget
 from swarmproof.targets.store_connection import LeaderlessConnection, StoreConnection
+from swarmproof.targets.stores.store import Store
+from swarmproof.targets.stores.systems import SYSTEMS
 
 
 class NodeLayout(NamedTuple):

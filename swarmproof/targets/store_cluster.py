@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Final
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.process import State
-from swarmproof.stores.store import Node, Store
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.leader_watch import LEADER
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.process import State
+from swarmproof.targets.stores.store import Node, Store
 
 LOOK_AGAIN_S: Final = 0.02
 

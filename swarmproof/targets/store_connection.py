@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import ClassVar
 
 from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN, KvReply, KvRequest
-from swarmproof.stores.answering import answer, words_of
-from swarmproof.stores.store import Node, Store
 from swarmproof.targets.kv_client import PIPELINE_DEPTH, KvUnavailable, NodeConnection, NodeStatus
+from swarmproof.targets.stores.answering import answer, words_of
+from swarmproof.targets.stores.store import Node, Store
 
 
 class StoreConnection(NodeConnection):
@@ -67,7 +67,10 @@ class StoreConnection(NodeConnection):
     def _connected(self, timeout_s: float) -> Store:
         if self._store is None:
             store = self.store_class()
-            from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio  # asyncio is slow to import
+            from swarmproof.targets.stores.asyncio_store import (  # asyncio is slow to import
+                LoneAsyncioStore,
+                is_asyncio,
+            )
 
             if is_asyncio(self.store_class):
                 store = LoneAsyncioStore(store)

@@ -17,16 +17,16 @@ from pydantic import (
 )
 from pydantic_core import PydanticKnownError
 
-from swarmproof.network.links import CLIENTS, PEERS
+from swarmproof.core.registry import PluginError, load_class
 from swarmproof.records.periods import parse_duration_s
-from swarmproof.registry import PluginError, load_class
-from swarmproof.runtime._home import with_home
-from swarmproof.stores.systems import PEER_LINKS, SYSTEMS
-from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target, _FaultUse
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
+from swarmproof.targets.network.links import CLIENTS, PEERS
+from swarmproof.targets.rollouts import Version
+from swarmproof.targets.runtime.home import with_home
+from swarmproof.targets.stores.systems import PEER_LINKS, SYSTEMS
 
 # Every table of a plan rejects unknown keys.
 STRICT = ConfigDict(extra="forbid", frozen=True)
@@ -139,7 +139,7 @@ class TargetTableBase(BaseModel):
 
     @property
     def capabilities(self) -> Set[str]:
-        """What faults can require of it; see `swarmproof.stores.systems`."""
+        """What faults can require of it; see `swarmproof.targets.stores.systems`."""
         return SYSTEMS[self.kind].capabilities
 
     @property

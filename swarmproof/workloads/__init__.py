@@ -1,1 +1,4 @@
-"""The built-in workloads, one folder each. General code finds them through entry points."""
+"""The built-in workloads, ledgers and resources. Each folder has the operations of one, and their checker.
+
+General code finds them through entry points, and never imports them.
+"""

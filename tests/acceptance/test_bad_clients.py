@@ -8,9 +8,9 @@ import threading
 
 import pytest
 
-from swarmproof.acceptance import integration_test as module
-from swarmproof.acceptance.hostile_clients import HostileClients
-from swarmproof.acceptance.integration_test import integration_test
+from swarmproof.commands.acceptance_tests import integration_test as module
+from swarmproof.commands.acceptance_tests.hostile_clients import HostileClients
+from swarmproof.commands.acceptance_tests.integration_test import integration_test
 from swarmproof.protocols.hostile import HELD_OPEN, KINDS, PARTIAL_HEADER
 from tests.dishonest.envelope_server import FLIP, EnvelopeServer
 from tests.processes import ROOT, ServerProcess
@@ -27,7 +27,7 @@ def test_two_hundred_hostile_clients_attack_and_no_good_one_fails() -> None:
 
 
 def test_the_option_alone_means_one_of_each_kind() -> None:
-    command = [sys.executable, "-m", "swarmproof.cli", "integration-test", "--clients", "3", "--frames", "5"]
+    command = [sys.executable, "-m", "swarmproof.commands.cli", "integration-test", "--clients", "3", "--frames", "5"]
     done = subprocess.run(
         [*command, "--bad-clients"], capture_output=True, text=True, cwd=ROOT, timeout=90, check=False
     )

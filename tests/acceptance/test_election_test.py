@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.acceptance.election_test import election_test
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.commands.acceptance_tests.election_test import election_test
 from swarmproof.targets.leader_watch import RaftWatch
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 from tests.leftovers import swarmproof
 
 LINES = [
@@ -35,7 +35,7 @@ def run(**options: object) -> tuple[bool, list[str]]:
 
 
 def test_the_script_passes_line_by_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("swarmproof.acceptance.election_test.ELECTION_WITHIN_S", 30.0)
+    monkeypatch.setattr("swarmproof.commands.acceptance_tests.election_test.ELECTION_WITHIN_S", 30.0)
     ports = free_ports(3)
     passed, lines = run(ports=ports)
     assert passed, lines
@@ -80,7 +80,7 @@ def test_a_node_that_does_not_start_fails_with_what_it_says(monkeypatch: pytest.
     data = tmp_path / "n1" / "data"
     data.parent.mkdir()
     data.write_text("a file where a directory should be")
-    monkeypatch.setattr("swarmproof.acceptance.election_test._must_be_new", lambda _: None)
+    monkeypatch.setattr("swarmproof.commands.acceptance_tests.election_test._must_be_new", lambda _: None)
     passed, lines = run(ports=free_ports(3), directory=tmp_path)
     assert not passed
     assert lines[0].endswith("FAILED")

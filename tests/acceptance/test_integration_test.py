@@ -5,11 +5,25 @@ import socket
 
 import pytest
 
-from swarmproof.acceptance.envelope_client import NOT_CONNECTED, NOT_SENT, SERVER_ERROR, ClientResult
-from swarmproof.acceptance.integration_test import attacked_summary, integration_test, run_clients, summary
-from swarmproof.records.violations import DUPLICATE, LATE, MISSING, PAYLOAD, SHAPE, TYPE, UNKNOWN_ID, VERSION
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.ports import free_ports
+from swarmproof.commands.acceptance_tests.envelope_client import NOT_CONNECTED, NOT_SENT, SERVER_ERROR, ClientResult
+from swarmproof.commands.acceptance_tests.integration_test import (
+    attacked_summary,
+    integration_test,
+    run_clients,
+    summary,
+)
+from swarmproof.records.measurements.violations import (
+    DUPLICATE,
+    LATE,
+    MISSING,
+    PAYLOAD,
+    SHAPE,
+    TYPE,
+    UNKNOWN_ID,
+    VERSION,
+)
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.dishonest.envelope_server import (
     DROP,
     ERROR,

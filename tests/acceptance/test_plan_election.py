@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.acceptance.plan_election import conclusion
-from swarmproof.new.protocol import write_cluster
-from swarmproof.records.faults import FaultRecord
+from swarmproof.commands.acceptance_tests.plan_election import conclusion
+from swarmproof.commands.new.protocol import write_cluster
+from swarmproof.records.run.faults import FaultRecord
 from tests.leftovers import swarmproof
 from tests.verdicts import assert_exit
 

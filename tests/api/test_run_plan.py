@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof import OverrideError, PlanError, RunError, RunTimeout, run_plan
-from swarmproof.api.options import RunOptions, check_options, command_line
+from swarmproof.running.api.options import RunOptions, check_options, command_line
 from tests.leftovers import MARK, await_nothing_left, processes_with, swarmproof
 from tests.processes import wait_until
 
@@ -162,7 +162,7 @@ def test_a_bad_override_is_named(name, value) -> None:
 def test_the_overrides_are_the_options_of_the_command() -> None:
     from typer.main import get_command
 
-    from swarmproof.cli import app
+    from swarmproof.commands.cli import app
 
     names = {one.name for one in get_command(app).commands["run"].params}
     of_a_series = {"repeat", "budget", "max_disk"}

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from benchmarks.disks import Slice, file_clients, load, row
-from swarmproof.runtime.guard import Guard
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_disks
 
 

@@ -10,8 +10,8 @@ from rich.console import Console
 
 from benchmarks.long_run import generate
 from swarmproof.judge import judge
-from swarmproof.report import progress_bar
-from swarmproof.report.printer import Printer
+from swarmproof.report.text import progress_bar
+from swarmproof.report.text.printer import Printer
 from tests.processes import ROOT
 
 

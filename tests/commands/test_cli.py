@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from swarmproof.cli import app
-from swarmproof.runtime.memory import OUT_OF_MEMORY
-from swarmproof.runtime.ports import free_ports
+from swarmproof.commands.cli import app
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.leftovers import swarmproof
 from tests.processes import ROOT
 
@@ -191,7 +191,7 @@ def test_a_reader_that_goes_away_is_not_an_invalid_verdict(tmp_path: Path) -> No
     read_end, write_end = os.pipe()
     os.close(read_end)
     try:
-        command = [sys.executable, "-m", "swarmproof.cli", "plans"]
+        command = [sys.executable, "-m", "swarmproof.commands.cli", "plans"]
         done = subprocess.run(command, stdout=write_end, stderr=subprocess.PIPE, text=True, check=False, timeout=60)
     finally:
         os.close(write_end)
@@ -212,7 +212,7 @@ def test_a_machine_on_which_no_thread_can_start_is_a_failure_of_the_harness_and_
         "import sys, threading\n"
         'def refuse(*_): raise RuntimeError("can\'t start new thread")\n'
         "threading._start_new_thread = refuse\n"
-        "from swarmproof.cli import main\n"
+        "from swarmproof.commands.cli import main\n"
         "sys.argv = ['swarmproof', 'run', 'envelope', '-t', '1s']\n"
         "main()\n"
     )

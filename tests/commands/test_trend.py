@@ -5,12 +5,12 @@ import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
-from swarmproof.records.performance_report import Samples, performance_report, write_report
+from swarmproof.records.measurements.performance_report import Samples, performance_report, write_report
 from tests.processes import ROOT
 
 
 def trend(*paths: Path) -> "subprocess.CompletedProcess[str]":
-    command = [sys.executable, "-m", "swarmproof.cli", "trend", *map(str, paths)]
+    command = [sys.executable, "-m", "swarmproof.commands.cli", "trend", *map(str, paths)]
     return subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=90, check=False)
 
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import parse_plan
-from swarmproof.systems.compose._routing import routes_of
-from swarmproof.systems.compose.isolation import isolate
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.systems.compose.files.isolation import isolate
+from swarmproof.systems.compose.routing import routes_of
 from tests.containers.engine import docker
 from tests.containers.test_compose import LOCUSTFILE, PLAN, everything, ours, running, wait_for_load, write
 

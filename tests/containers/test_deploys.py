@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from tests.containers.engine import SLOWLY, docker, inventory
 from tests.containers.test_compose import running
 from tests.faults.deploy_runs import APP, LOCUSTFILE, Run, assert_versions_match, parse_served

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import load_plan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import load_plan
 from tests.containers.engine import SLOWLY, docker, inventory
 from tests.leftovers import swarmproof
 from tests.processes import wait_until

@@ -12,14 +12,14 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.faults.fault import Injection, NoEffect
-from swarmproof.network.packets import Impairment, Route, total
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.compose.cleanup import labels_for, remove_project
 from swarmproof.systems.compose.container import Container, RestartPolicy
 from swarmproof.systems.compose.cpu import CpuLimit
 from swarmproof.systems.compose.engine import find_engine
 from swarmproof.systems.compose.network.control import ContainerNetwork
 from swarmproof.systems.compose.network.image import IMAGE_VARIABLE
+from swarmproof.targets.network.packets import Impairment, Route, total
+from swarmproof.targets.runtime.errors import TargetError
 from tests.containers import peer
 from tests.containers.engine import docker, inventory
 from tests.processes import wait_until

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from tests.containers import stand_ins
 from tests.containers.engine import docker
 from tests.processes import ROOT, wait_until

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.faults.processes import Pause
+from swarmproof.faults.kinds.processes import Pause
 from swarmproof.systems.compose.container import Container, RestartPolicy
 from swarmproof.systems.compose.engine import find_engine
 from swarmproof.systems.compose.member import ContainerMember

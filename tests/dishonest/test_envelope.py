@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 from tests.dishonest import envelope_server as server_kinds
 from tests.dishonest.envelope_server import EnvelopeServer
 from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 from tests.dishonest import f00d_device as misdeeds
 from tests.dishonest.f00d_device import Device, FramedDevice
 from tests.locustfiles.runs import LocustRun, run_locust

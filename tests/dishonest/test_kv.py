@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records import violations
-from swarmproof.records.operations import OURS, Operation, read_operations
+from swarmproof.records.histories.operations import OURS, Operation, read_operations
+from swarmproof.records.measurements import violations
 from tests.dishonest import kv_server as misdeeds
 from tests.dishonest.kv_server import KvServer
 from tests.locustfiles.runs import LocustRun, run_locust

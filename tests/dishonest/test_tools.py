@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records import violations
-from swarmproof.records.violations import read_violations
+from swarmproof.records.measurements import violations
+from swarmproof.records.measurements.violations import read_violations
 from tests.dishonest import tools_server as misdeeds
 from tests.dishonest.tools_server import ToolsServer
 from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust

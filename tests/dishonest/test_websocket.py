@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 from tests.dishonest import websocket_server as misdeeds
 from tests.dishonest.websocket_server import EchoServer, RpcServer
 from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust

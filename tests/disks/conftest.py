@@ -7,8 +7,8 @@ from typing import Literal
 
 import pytest
 
-from swarmproof.disks.disk import Disk
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse.disk import Disk
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_disks
 
 

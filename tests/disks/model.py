@@ -18,8 +18,8 @@ from pathlib import Path
 from hypothesis import HealthCheck, given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.disks.disk import Disk
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse.disk import Disk
+from swarmproof.targets.runtime.guard import Guard
 
 PAGE = 4096
 BATCH = 100

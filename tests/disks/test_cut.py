@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.disks.disk import Disk, Lost
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse.disk import Disk, Lost
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_disks
 from tests.processes import wait_until
 

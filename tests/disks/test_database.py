@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.disks.disk import Disk
+from swarmproof.targets.fuse.disk import Disk
 from tests.processes import wait_until
 
 ROWS = 30

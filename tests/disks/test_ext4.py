@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.disks.disk import Disk
+from swarmproof.targets.fuse.disk import Disk
 from tests.components import require
 from tests.disks.test_cut import PAGE, write
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from swarmproof.disks.disk import Disk
+from swarmproof.targets.fuse.disk import Disk
 from tests.disks.model import play
 
 

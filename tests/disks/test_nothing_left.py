@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.disks.disk import ANSWER_WITHIN_S, DEVICE, Disk, DiskError
-from swarmproof.disks.program import disk_program
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse.disk import ANSWER_WITHIN_S, DEVICE, Disk, DiskError
+from swarmproof.targets.fuse.program import disk_program
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_disks
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import Process, wait_until
@@ -24,8 +24,8 @@ from tests.processes import Process, wait_until
 SUPERVISOR = """
 import os, sys, time
 from pathlib import Path
-from swarmproof.disks.disk import Disk
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse.disk import Disk
+from swarmproof.targets.runtime.guard import Guard
 guard = Guard()
 disk = Disk(Path(sys.argv[1]), guard=guard)
 disk.mount()

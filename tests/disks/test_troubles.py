@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.disks import disk as disks
-from swarmproof.disks import program
-from swarmproof.disks.disk import Disk, DiskError, why_unavailable
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.fuse import disk as disks
+from swarmproof.targets.fuse import program
+from swarmproof.targets.fuse.disk import Disk, DiskError, why_unavailable
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_disks
 from tests.processes import wait_until
 
@@ -194,7 +194,7 @@ def test_a_machine_that_cannot_have_a_disk_says_what_to_do(
 @pytest.mark.extended
 def test_two_who_compile_at_the_same_time_get_the_same_program(tmp_path: Path) -> None:
     require_disks()
-    script = "from swarmproof.disks.program import disk_program; print(disk_program())"
+    script = "from swarmproof.targets.fuse.program import disk_program; print(disk_program())"
     environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path)}
     both = [
         subprocess.Popen([sys.executable, "-c", script], stdout=subprocess.PIPE, text=True, env=environment)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.components import require
 from tests.documents.commands import Shown, all_commands, files_of, stray_commands
 from tests.documents.scenes import ELSEWHERE, PORTS, SCENES, Scene, Step

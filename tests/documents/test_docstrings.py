@@ -19,7 +19,7 @@ ALSO_PUBLIC = (
     "judge:judge",
     "judge:judge_file",
     "locustfiles.envelope:Echo",
-    "redaction:remember_secret",
+    "core.redaction:remember_secret",
     "servers.connection:Connection",
     "servers.connection_group:ConnectionGroup",
     "servers.connection_group:Limits",
@@ -34,7 +34,7 @@ ALSO_PUBLIC = (
     "users.store.asking:Answer",
     "users.websocket.library:RecordedWebSocket",
     "users.websocket.library:WebSocketClient",
-    "workloads.ledger.write:Ref",
+    "workloads.ledger.recording.write:Ref",
 )
 
 

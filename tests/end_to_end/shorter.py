@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from swarmproof.plan.schema import plan_files
+from swarmproof.running.plan.schema import plan_files
 from tests.leftovers import swarmproof
 
 

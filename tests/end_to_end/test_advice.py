@@ -10,8 +10,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof import systems
-from swarmproof.plan.schema import parse_plan
-from swarmproof.stores.advice import (
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.systems.etcd import target as etcd
+from swarmproof.targets.base import Target
+from swarmproof.targets.stores.advice import (
     LOST_UPDATE,
     LOST_WRITE,
     NOT_STORED,
@@ -20,8 +22,6 @@ from swarmproof.stores.advice import (
     STALE_READ,
     open_advice,
 )
-from swarmproof.systems.etcd import target as etcd
-from swarmproof.targets.base import Target
 from tests import components
 from tests.leftovers import swarmproof
 

@@ -7,7 +7,7 @@ import psutil
 import pytest
 
 import swarmproof
-from swarmproof.records.faults import read_faults
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.components import require, require_postgres
 from tests.verdicts import code_of_run

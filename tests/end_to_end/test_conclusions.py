@@ -16,7 +16,7 @@ import requests
 
 from swarmproof import run_plan
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.conclusions.servers import serve
 from tests.processes import wait_until
 

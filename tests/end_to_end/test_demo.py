@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.faults import read_faults
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import swarmproof
 from tests.processes import ROOT

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.faults import read_faults
-from swarmproof.records.operations import read_operations
+from swarmproof.records.histories.operations import read_operations
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.components import require
 from tests.leftovers import Command, swarmproof

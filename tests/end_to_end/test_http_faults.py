@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
 
 pytestmark = pytest.mark.extended
@@ -32,7 +32,7 @@ class Buyer(HttpUser):
 
 
 def swarmproof(folder: Path, fault: str) -> "subprocess.CompletedProcess[str]":
-    command = [sys.executable, "-m", "swarmproof.cli", "run", "plan.toml", "--out", "runs", "--fault", fault]
+    command = [sys.executable, "-m", "swarmproof.commands.cli", "run", "plan.toml", "--out", "runs", "--fault", fault]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
     print(done.stdout, done.stderr)
     return done

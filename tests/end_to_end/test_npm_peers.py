@@ -9,7 +9,7 @@ from typing import Self
 import pytest
 
 from swarmproof.protocols.websocket import Closed, Opened, Text, WebSocketClient
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.components import NPM_DIRECTORY, require_npm_peers
 from tests.locustfiles.runs import run_locust
 from tests.processes import Process, ServerProcess, wait_until

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.operations import read_operations
+from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.leftovers import swarmproof
 from tests.processes import ROOT

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_UNKNOWN
+from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from tests.components import require, require_disks
 from tests.end_to_end.shorter import run_shorter
 from tests.leftovers import Command, await_nothing_left, swarmproof

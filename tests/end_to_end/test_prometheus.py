@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.components import require
 from tests.locustfiles.runs import run_locust
 from tests.processes import Process, ServerProcess, wait_until
@@ -20,7 +20,7 @@ from tests.servers.clients import EnvelopeClient, http_json, http_request
 # Users that do a known number of toggles and then stay: their metrics settle while they can still be scraped.
 COUNTED = """\
 from locust import constant, task
-from swarmproof.fleet import extension
+from swarmproof.load.fleet import extension
 from users import f00d_report
 from swarmproof.users.f00d.user import F00DUser
 class Counted(F00DUser):

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.engine import FaultEngine
-from swarmproof.faults.probe import Probe
-from swarmproof.faults.probe_history import SupervisorHistory
-from swarmproof.network.links import LinkControl
-from swarmproof.records.faults import FaultRecord
+from swarmproof.faults.scheduling.engine import FaultEngine
+from swarmproof.faults.scheduling.probe import Probe
+from swarmproof.faults.scheduling.probe_history import SupervisorHistory
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.guard import Guard
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Surroundings, Target
+from swarmproof.targets.network.links import LinkControl
+from swarmproof.targets.runtime.guard import Guard
 
 
 class Harness:

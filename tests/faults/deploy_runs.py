@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 from typing import NamedTuple
 
-from swarmproof.records.faults import read_faults
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import swarmproof
 from tests.verdicts import code_of_run

@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.clock import read_drift, read_jump_s
-from swarmproof.faults.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.kinds.clock import read_drift, read_jump_s
+from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.building import build_targets
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.guard import Guard
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.redis.target import RedisTarget
 from swarmproof.systems.zookeeper.target import ZooKeeperTarget
 from swarmproof.targets.base import Surroundings, Target
 from swarmproof.targets.clocks import clock_library
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.tables import EtcdTable
 from tests.components import require, require_clocks, require_zookeeper
 from tests.faults.conftest import Harness
@@ -86,7 +86,7 @@ def test_a_clock_drifts(around: Surroundings, harness: Callable[..., Harness]) -
 def test_nobody_who_asks_for_the_time_means_no_effect(
     around: Surroundings, harness: Callable[..., Harness], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("swarmproof.faults.clock.Clock.effect_within_s", 1.5)
+    monkeypatch.setattr("swarmproof.faults.kinds.clock.Clock.effect_within_s", 1.5)
     idle = [sys.executable, "-uc", "import signal; print('ready'); signal.pause()"]
     target = CommandTarget(idle, around, name="idle", ready="log:ready")
     target.start()

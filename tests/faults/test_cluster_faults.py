@@ -14,17 +14,13 @@ from pathlib import Path
 import psutil
 import pytest
 
-from swarmproof.faults import network
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.schedule import FaultMistake, build_schedule, parse_fault
-from swarmproof.network.links import LinkControl
+from swarmproof.faults.kinds import network
+from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, parse_fault
 from swarmproof.protocols.kv import PUT, KvRequest
-from swarmproof.records.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import State
 from swarmproof.systems.etcd.target import EtcdTarget
 from swarmproof.systems.nats.target import NatsTarget
 from swarmproof.systems.pysyncobj.target import PySyncObjTarget
@@ -35,6 +31,10 @@ from swarmproof.systems.zookeeper.target import ZooKeeperTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import LEADER_WITHIN_S, ClusterTarget
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable
+from swarmproof.targets.network.links import LinkControl
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import State
 from tests.components import require, require_nats, require_zookeeper
 from tests.faults.conftest import Harness
 from tests.processes import wait_until

@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults import commands
-from swarmproof.faults.commands import Commands, UserCommand
-from swarmproof.faults.engine import FaultEngine
-from swarmproof.faults.schedule import FaultMistake, build_schedule, parse_fault
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import parse_plan
-from swarmproof.records.faults import FaultRecord, read_faults
+from swarmproof.faults.kinds import commands
+from swarmproof.faults.kinds.commands import Commands, UserCommand
+from swarmproof.faults.scheduling.engine import FaultEngine
+from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, parse_fault
+from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.guard import Guard
-from swarmproof.targets._shell import expand_for_shell
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.targets.references import Fields
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.shell import expand_for_shell
 from tests.faults.deploy_runs import Run
 from tests.faults.test_deploys import plan
 from tests.leftovers import swarmproof
@@ -192,7 +192,7 @@ check = "grep -x '{{app1.url}}' url"'''
 SUPERVISOR = """
 import sys, time
 from pathlib import Path
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.runtime.guard import Guard
 guard = Guard()
 guard.run_when_killed("touch healed", Path(sys.argv[1]))
 guard.run_when_killed("touch twice", Path(sys.argv[1]))

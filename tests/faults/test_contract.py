@@ -8,21 +8,21 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.options import RESERVED, Option
-from swarmproof.faults.schedule import FaultMistake, parse_fault
+from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.faults.selection import choose
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, parse_plan
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.errors import NoSuchTarget
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import Node, NodeSpec
-from swarmproof.runtime.process import LocalRuntime
-from swarmproof.stores.systems import LEADER
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import Plan, parse_plan
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Context
+from swarmproof.targets.runtime.errors import NoSuchTarget
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import Node, NodeSpec
+from swarmproof.targets.runtime.process import LocalRuntime
+from swarmproof.targets.stores.systems import LEADER
 from tests.faults.conftest import Harness
 from tests.faults.mark_fault import Mark
 

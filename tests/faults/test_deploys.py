@@ -6,16 +6,16 @@ import tomllib
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.faults.engine import FaultEngine
-from swarmproof.faults.schedule import FaultMistake, parse_fault
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides
-from swarmproof.plan.schema import parse_plan
-from swarmproof.records._deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
-from swarmproof.records.faults import FaultRecord, append_fault, read_faults
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.faults.scheduling.engine import FaultEngine
+from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
+from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.search.variants import BasePlan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.running.search.variants import BasePlan
 from tests.faults.deploy_runs import Run, assert_versions_match
 from tests.leftovers import swarmproof
 

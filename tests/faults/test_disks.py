@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.damage import end_of_content
-from swarmproof.faults.schedule import parse_fault
+from swarmproof.faults.kinds.damage import end_of_content
+from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.protocols.kv import PUT, KvRequest
-from swarmproof.records.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.guard import Guard
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.nats.target import NatsTarget
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_disks, require_nats
 from tests.faults.conftest import Harness
 from tests.processes import wait_until

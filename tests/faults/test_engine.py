@@ -8,14 +8,14 @@ from collections.abc import Callable
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.probe import PROBE_KEY
-from swarmproof.faults.schedule import FaultMistake, FaultSpec, build_schedule
-from swarmproof.records.operations import read_operations
+from swarmproof.faults.scheduling.probe import PROBE_KEY
+from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, build_schedule
+from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.errors import NoSuchTarget
-from swarmproof.runtime.process import State
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
+from swarmproof.targets.runtime.errors import NoSuchTarget
+from swarmproof.targets.runtime.process import State
 from tests.faults.conftest import Harness
 from tests.processes import wait_until
 

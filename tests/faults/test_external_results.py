@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.network.proxy._answers import Answers
-from swarmproof.network.proxy._http_session import HttpSession
-from swarmproof.plan.schema import parse_plan
-from swarmproof.redaction import redact
+from swarmproof.core.redaction import redact
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.targets.network.proxy.answers import Answers
+from swarmproof.targets.network.proxy.http_session import HttpSession
 from tests.certificates import make_certificates
 from tests.faults.proxy.test_http_session import GET, OK, rule, session
 

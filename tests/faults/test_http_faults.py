@@ -15,16 +15,16 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.faults.schedule import FaultMistake, parse_fault
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.networks import choose_network
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, parse_plan
-from swarmproof.records.faults import FaultRecord
+from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.load_hosts import hosts_for_own
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.networks import choose_network
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import Plan, parse_plan
+from swarmproof.running.search.explore.candidates import candidates_of
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.search.explore.candidates import candidates_of
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
 from tests.processes import Process, wait_until
 
@@ -255,7 +255,7 @@ def test_from_selects_the_pool_of_nginx_also_while_the_service_is_down(start: St
 
 def test_the_standalone_proxy_answers_too(service: Sandbox) -> None:
     options = ["--listen", "127.0.0.1:0", "--upstream", f"127.0.0.1:{service.port}", "--toxic", "status=500 first=1"]
-    process = Process([sys.executable, "-m", "swarmproof.cli", "proxy", *options])
+    process = Process([sys.executable, "-m", "swarmproof.commands.cli", "proxy", *options])
     try:
         url = f"http://{process.read_line().split()[3]}/"
         assert [requests.get(url, timeout=10).status_code for _ in range(2)] == [500, 200]

@@ -9,15 +9,15 @@ from typing import ClassVar
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.engine import FIRST_LIVE_ID, FaultRefused
 from swarmproof.faults.fault import NoEffect
-from swarmproof.faults.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
+from swarmproof.faults.scheduling.engine import FIRST_LIVE_ID, FaultRefused
+from swarmproof.faults.scheduling.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import State
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Member, Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import State
 from tests.faults.conftest import Harness
 from tests.processes import wait_until
 

@@ -6,12 +6,12 @@ from collections.abc import Callable
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.schedule import FaultMistake, FaultSpec, build_schedule, parse_fault
-from swarmproof.network.proxy.toxics import TOXICS, merge_toxics
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import Plan, RaftTable, load_plan, parse_plan
+from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, build_schedule, parse_fault
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import Plan, RaftTable, load_plan, parse_plan
 from swarmproof.servers.f00d.script import parse_script
 from swarmproof.systems.reference.faults import check_script
+from swarmproof.targets.network.proxy.toxics import TOXICS, merge_toxics
 
 HEAD = '[load]\nlocustfile = "mixed"\nrun_time = "60s"\n'
 RAFT = '[[target]]\nkind = "raft"\n'

@@ -4,9 +4,9 @@ from types import SimpleNamespace as Fake
 
 import pytest
 
-from swarmproof.faults.packets import PacketEffect, routes_between
-from swarmproof.network.packets import Impairment, PacketCounts, Route
-from swarmproof.runtime.node import State
+from swarmproof.faults.kinds.packets import PacketEffect, routes_between
+from swarmproof.targets.network.packets import Impairment, PacketCounts, Route
+from swarmproof.targets.runtime.node import State
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ from importlib.metadata import EntryPoint
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.plan.schema import load_plan
 from swarmproof.plugins import Fault, Hold, NoEffect, Recipe
-from swarmproof.search.explore.candidates import candidates_of
+from swarmproof.running.plan.schema import load_plan
+from swarmproof.running.search.explore.candidates import candidates_of
 
 
 class Flag(Fault):

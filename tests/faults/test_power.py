@@ -12,25 +12,25 @@ from typing import Literal
 
 import pytest
 
-from swarmproof.disks.disk import Disk
-from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.faults._applicability import check_fit
-from swarmproof.faults._needs import Victim
-from swarmproof.faults.power import LIMITS
-from swarmproof.faults.schedule import FaultMistake, ScheduledFault, parse_fault
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.faults.applicability import check_fit
+from swarmproof.faults.kinds.power import LIMITS
+from swarmproof.faults.needs import Victim
+from swarmproof.faults.scheduling.schedule import FaultMistake, ScheduledFault, parse_fault
 from swarmproof.judge import UNKNOWN, VALID
-from swarmproof.judge.checks import faults
-from swarmproof.plan.schema import parse_plan
+from swarmproof.judge.checks.availability import faults
 from swarmproof.protocols.kv import GET, OK, PUT, KvRequest
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.run_facts import facts_at_start
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import State
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Surroundings, Target
+from swarmproof.targets.fuse.disk import Disk
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import State
 from tests.components import require_disks
 from tests.faults.conftest import Harness
 from tests.outages.test_impact import Load

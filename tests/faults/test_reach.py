@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.schedule import FaultSpec
+from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.guard import Guard
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_clocks, require_disks
 from tests.faults.conftest import Harness
 from tests.processes import wait_until
@@ -61,7 +61,7 @@ def test_a_script_that_reads_the_clock_does_not_speak_for_its_server(
 ) -> None:
     require_clocks()
     if not took_effect:
-        monkeypatch.setattr("swarmproof.faults.clock.Clock.effect_within_s", 0.5)
+        monkeypatch.setattr("swarmproof.faults.kinds.clock.Clock.effect_within_s", 0.5)
     command = ["sh", "-c", f"{start} & while sleep 0.05; do date; done"]
     target = CommandTarget(command, Surroundings(guard, run.nodes_dir, clock=True), name="app", ready="log:ready")
     target.start()
@@ -102,8 +102,8 @@ def test_a_disk_fault_counts_only_if_it_reached_the_data(
 ) -> None:
     require_disks()
     if not paths:
-        monkeypatch.setattr("swarmproof.faults.storage._OnDisk.effect_within_s", 0.5)
-    monkeypatch.setattr("swarmproof.faults.storage.STOPS_WITHIN_S", 0.0)
+        monkeypatch.setattr("swarmproof.faults.kinds.storage._OnDisk.effect_within_s", 0.5)
+    monkeypatch.setattr("swarmproof.faults.kinds.storage.STOPS_WITHIN_S", 0.0)
     (tmp_path / "data").mkdir()
     around = Surroundings(guard, run.nodes_dir, disk="journal")
     command = [sys.executable, "-c", WRITER, *paths]

@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.faults.schedule import FaultMistake, parse_fault
+from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.faults.selection import check_target, find_member, split_target
-from swarmproof.runtime.errors import NoSuchTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.cluster import node_names
+from swarmproof.targets.runtime.errors import NoSuchTarget
 
 
 class _Named(RaftTarget):

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.children import workers_among
-from swarmproof.faults.schedule import FaultMistake, ScheduledFault, parse_fault
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, parse_plan
-from swarmproof.records.faults import FaultRecord
+from swarmproof.faults.kinds.children import workers_among
+from swarmproof.faults.scheduling.schedule import FaultMistake, ScheduledFault, parse_fault
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import Plan, parse_plan
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.node import Child
 from swarmproof.targets.base import member_named
+from swarmproof.targets.runtime.node import Child
 from tests.components import require
 
 LOAD = 'load = {locustfile = "raft_kv", run_time = "9s"}\n'

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import parse_plan
-from swarmproof.runtime.errors import TargetError
-from swarmproof.targets._shell import expand_for_shell
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.targets.references import Fields
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.shell import expand_for_shell
 
 SHELLS = [["sh"], *([["bash", "--posix"]] if shutil.which("bash") else [])]
 VALUE = "http://h/?a=1&b=2  'c\" $(echo d) `echo e` $HOME \\ \\\\ * ;|#)}\nEOF\nend"

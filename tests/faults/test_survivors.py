@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.processes import Kill, Pause
-from swarmproof.faults.schedule import build_schedule
-from swarmproof.network.linked_hosts import through_links
-from swarmproof.plan.schema import parse_plan
-from swarmproof.records.faults import read_faults
+from swarmproof.faults.kinds.processes import Kill, Pause
+from swarmproof.faults.scheduling.schedule import build_schedule
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.network.linked_hosts import through_links
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.tables import CommandTable
 from tests.processes import wait_until
 

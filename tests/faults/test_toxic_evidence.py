@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from swarmproof.faults import network
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, Injection, NoEffect
+from swarmproof.faults.kinds import network
 from swarmproof.faults.selection import Choice
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.targets.stores.systems import SYSTEMS
 
 FAULT = CATALOGUE["link"]
 

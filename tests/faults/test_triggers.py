@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from swarmproof.faults.triggers import Resumption, await_commits
+from swarmproof.faults.scheduling.triggers import Resumption, await_commits
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.raft.target import RaftTarget

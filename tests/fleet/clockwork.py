@@ -11,10 +11,10 @@ import gevent
 from locust import User, constant, events, runners, task
 from locust.runners import WorkerRunner
 
-from swarmproof.fleet import extension  # noqa: F401
-from swarmproof.fleet._processes import worker
+from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.fleet.processes import worker
+from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import PAYLOAD
 
 if os.environ.get("CLOCKWORK_NO_SHARED_DISK"):
     worker.is_same_directory = lambda directory, token: False

@@ -9,7 +9,7 @@ import gevent
 from locust import FastHttpUser, HttpUser, User, constant, events, task
 from locust.exception import StopTest
 
-from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.load.fleet import extension  # noqa: F401
 
 
 class Plain(HttpUser):

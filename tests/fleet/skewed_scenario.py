@@ -7,7 +7,7 @@ from pathlib import Path
 from locust import task
 
 from swarmproof import FastHttpUser
-from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.load.fleet import extension  # noqa: F401
 from swarmproof.records import clock
 
 if skew_s := int(os.environ.get("SKEW_S", "0")):

@@ -4,7 +4,7 @@ import os
 
 from locust import FastHttpUser, HttpUser, constant, task
 
-from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.load.fleet import extension  # noqa: F401
 from swarmproof.users.envelope.user import EnvelopeUser
 
 

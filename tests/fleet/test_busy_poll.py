@@ -15,10 +15,10 @@ from gevent import get_hub
 from locust import runners
 from locust.env import Environment
 
-from swarmproof.fleet._load.busy_poll import BusyPoll
-from swarmproof.fleet._recording.generator_health import CPU_SHARE_LIMIT, HealthProbe
+from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
+from swarmproof.load.fleet.recording.generator_health import CPU_SHARE_LIMIT, HealthProbe
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import ROOT
 
 SCENARIO = Path(__file__).with_name("clockwork.py")

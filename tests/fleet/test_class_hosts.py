@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 from locust import HttpUser, User
 
 from swarmproof import GrpcUser, WebSocketEchoUser
-from swarmproof.fleet._distributed.loopback_targets import hosts_of, loopback_ports
-from swarmproof.fleet._startup.hosts import UnknownPort, point_at_targets, separate_ports
-from swarmproof.protocols._host_forms import HostForm
+from swarmproof.load.fleet.distributed.loopback_targets import hosts_of, loopback_ports
+from swarmproof.load.fleet.startup.hosts import UnknownPort, point_at_targets, separate_ports
+from swarmproof.protocols.host_forms import HostForm
 from tests.leftovers import swarmproof
 
 TARGET = "tcp://127.0.0.1:7000"

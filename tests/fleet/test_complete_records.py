@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import free_port, run_locust
 from tests.processes import Process

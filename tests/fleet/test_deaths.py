@@ -13,9 +13,9 @@ import psutil
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.operations import read_operations
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.histories.operations import read_operations
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.fleet.test_extension import free_port
 from tests.processes import Process, wait_until

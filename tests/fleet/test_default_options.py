@@ -11,7 +11,7 @@ from locust import argument_parser
 from locust.rpc import Message
 from locust.runners import WorkerRunner
 
-from swarmproof.locust_adapter.default_options import remember_default_options
+from swarmproof.load.locust_adapter.default_options import remember_default_options
 
 Parsers = list[str]
 

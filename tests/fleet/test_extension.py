@@ -14,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.hlog import read_hlog
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.operations import read_operations
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.histories.operations import read_operations
+from swarmproof.records.measurements.hlog import read_hlog
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.violations import read_violations
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RUN_JSON, RunDirectory
-from swarmproof.records.violations import read_violations
 from swarmproof.report.numbers import count
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import ROOT, wait_until
 
 SCENARIO = Path(__file__).with_name("clockwork.py")

@@ -6,8 +6,8 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.fleet._recording.generator_health import PROBE_EVERY_S, Health, HealthProbe
-from swarmproof.records.histogram import Histogram
+from swarmproof.load.fleet.recording.generator_health import PROBE_EVERY_S, Health, HealthProbe
+from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.recorder import recorder
 
 

@@ -6,9 +6,9 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.fleet._recording.histograms import Results
-from swarmproof.records.hlog import read_hlog
-from swarmproof.records.latency import LatencyLog, LatencyRecorder
+from swarmproof.load.fleet.recording.histograms import Results
+from swarmproof.records.measurements.hlog import read_hlog
+from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
 
 S = 1_000_000_000

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.locust_sections import locust_sections
+from swarmproof.report.pages.locust_sections import locust_sections
 from tests.locustfiles.runs import run_locust
 from tests.processes import ServerProcess
 from tests.report import made

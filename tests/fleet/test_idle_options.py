@@ -11,8 +11,8 @@ import locust
 import pytest
 
 import swarmproof
-from swarmproof.fleet._startup._idle_options import idle_options
-from swarmproof.launcher.scenarios import find_scenario, scenario_names
+from swarmproof.load.fleet.startup.idle_options import idle_options
+from swarmproof.running.launcher.scenarios import find_scenario, scenario_names
 
 ROOT = Path(swarmproof.__file__).parent.parent
 #: Read when a test starts or ends, or when a host needs them, and not when a user is created.
@@ -85,7 +85,7 @@ def test_something_reads_each_of_the_remaining_options():
     sources = [file.read_text() for folder in ("swarmproof", "users") for file in (ROOT / folder).rglob("*.py")]
     of_extension = {
         flag.replace("-", "_")
-        for file in (ROOT / "swarmproof/fleet").rglob("*.py")
+        for file in (ROOT / "swarmproof/load/fleet").rglob("*.py")
         for flag in re.findall(r'add_argument\(\s*"--([a-z-]+)"', file.read_text())
     }
     assert {"threshold", "tolerate", "max_names"} <= of_extension
@@ -148,7 +148,7 @@ def test_an_option_is_refused_without_what_it_needs(given, refused):
     ],
 )
 def test_plain_locust_refuses_a_mistyped_tag_unless_it_is_a_plain_load_test(tmp_path, options, code):
-    (tmp_path / "locustfile.py").write_text(TAGGED.format(imports="from swarmproof.fleet import extension"))
+    (tmp_path / "locustfile.py").write_text(TAGGED.format(imports="from swarmproof.load.fleet import extension"))
     command = [sys.executable, "-m", "locust", "--headless", "-u1", "-t1s", *options.split()]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
     assert (done.returncode, "'lat'" in done.stderr) == (code, "late" not in options), done.stderr

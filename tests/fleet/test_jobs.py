@@ -6,8 +6,8 @@ from pathlib import Path
 import grimp
 import pytest
 
-from swarmproof.fleet._startup.arguments import Question
-from swarmproof.fleet._startup.jobs import (
+from swarmproof.load.fleet.startup.arguments import Question
+from swarmproof.load.fleet.startup.jobs import (
     InspectJob,
     Job,
     LoadJob,
@@ -63,7 +63,7 @@ def test_an_option_reaches_locust_through_neither_its_command_line_nor_a_file(tm
 
 def test_the_extension_has_no_import_cycle() -> None:
     graph = grimp.build_graph("swarmproof", cache_dir=None)
-    modules = graph.find_descendants("swarmproof.fleet")
+    modules = graph.find_descendants("swarmproof.load.fleet")
     assert [one for one in modules if modules & _both_ways(graph, one)] == []
 
 

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet._recording.littles_law import LittlesLaw
-from swarmproof.records.latency import LatencyRecorder
+from swarmproof.load.fleet.recording.littles_law import LittlesLaw
+from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.recorder import recorder
-from swarmproof.report.generator import generator_lines
+from swarmproof.report.topics.generator import generator_lines
 from tests.locustfiles.runs import run_locust
 from tests.processes import ServerProcess
 

@@ -9,11 +9,11 @@ import pytest
 import typer.main
 from locust import argument_parser, events
 
-from swarmproof.cli import app
-from swarmproof.fleet._startup.arguments import Answer, ArgumentMistake, Question, sort_arguments
-from swarmproof.fleet._startup.plan_options import fit, pack, read_options
+from swarmproof.commands.cli import app
 from swarmproof.load import options
-from swarmproof.own_options import own_option
+from swarmproof.load.fleet.startup.arguments import Answer, ArgumentMistake, Question, sort_arguments
+from swarmproof.load.fleet.startup.plan_options import fit, pack, read_options
+from swarmproof.load.own_options import own_option
 
 CLASSES = ["Buyer", "Visitor"]
 

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 from locust import HttpUser, User
 
-from swarmproof.fleet._startup.jobs import PlanContext
-from swarmproof.fleet._startup.locustfile import apply_plan
-from swarmproof.network.linked_hosts import port_of, through_links
+from swarmproof.load.fleet.startup.jobs import PlanContext
+from swarmproof.load.fleet.startup.locustfile import apply_plan
+from swarmproof.targets.network.linked_hosts import port_of, through_links
 
 
 def applied(context: PlanContext, *hosts: str | None, host: str | None = None, base: type = HttpUser) -> Any:

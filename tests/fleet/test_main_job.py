@@ -14,13 +14,13 @@ import psutil
 import pytest
 import requests
 
-from swarmproof.fleet._distributed.loopback_targets import loopback_ports
-from swarmproof.plan.main_job import TARGET_OF_OPTION, Job, plan_text
-from swarmproof.plan.schema import parse_plan
-from swarmproof.records.faults import read_faults
-from swarmproof.records.progress import ProgressReader
+from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.running.plan.main_job import TARGET_OF_OPTION, Job, plan_text
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import ROOT, Process, ServerProcess, wait_until
 
 Locust = Callable[..., Process]

@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from swarmproof.fleet._distributed.master_watch import MasterWatch, is_here, this_process
+from swarmproof.load.fleet.distributed.master_watch import MasterWatch, is_here, this_process
 from tests.processes import wait_until
 
 
@@ -13,7 +13,7 @@ def test_a_master_that_ends_is_told_once() -> None:
         [
             sys.executable,
             "-c",
-            "from swarmproof.fleet._distributed.master_watch import *; print(this_process()); input()",
+            "from swarmproof.load.fleet.distributed.master_watch import *; print(this_process()); input()",
         ],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

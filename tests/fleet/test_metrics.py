@@ -16,16 +16,16 @@ import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.fleet._monitoring.metrics import BUCKETS_S, RunCollector, _buckets
-from swarmproof.fleet._recording.generator_health import Health
-from swarmproof.records.breakers import BreakerLog
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.histogram import Histogram
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.leadership import Leader, append_leader
-from swarmproof.records.offered import Offered
+from swarmproof.load.fleet.monitoring.metrics import BUCKETS_S, RunCollector, _buckets
+from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.records.measurements.breakers import BreakerLog
+from swarmproof.records.measurements.histogram import Histogram
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.offered import Offered
+from swarmproof.records.measurements.violations import read_violations
+from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
-from swarmproof.records.violations import read_violations
 from tests.components import require
 from tests.end_to_end.test_prometheus import check_metrics, prometheus, query, unused_port
 from tests.fleet.test_extension import free_port

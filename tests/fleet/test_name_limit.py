@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from locust.stats import RequestStats
 
-from swarmproof.fleet._monitoring.metrics import RunCollector
-from swarmproof.fleet._recording.generator_health import Health
 from swarmproof.judge import judge
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.offered import Offered
-from swarmproof.records.request_names import OTHER_NAMES
+from swarmproof.load.fleet.monitoring.metrics import RunCollector
+from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.offered import Offered
+from swarmproof.records.measurements.request_names import OTHER_NAMES
 from tests.fleet.test_other_clients import pages
 from tests.locustfiles.runs import LocustRun, run_locust
 
@@ -23,7 +23,7 @@ WORKERS, EACH, LIMIT = 3, 15, 8
 SCRIPT = f"""
 import os
 import gevent
-import swarmproof.fleet.extension
+import swarmproof.load.fleet.extension
 from locust import events, task
 from locust.clients import HttpSession
 from locust.runners import MasterRunner

@@ -14,9 +14,9 @@ import pytest
 
 from swarmproof.judge import judge
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.operations import OURS, read_operations
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.histories.operations import OURS, read_operations
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 from tests.fleet.network import Network, ip, require_namespaces
 from tests.processes import Process, wait_until
@@ -32,7 +32,7 @@ SCENARIO = """\
 import os
 from locust import constant, task
 from swarmproof.locustfiles.raft_kv import RaftKv
-from swarmproof.fleet import extension
+from swarmproof.load.fleet import extension
 from swarmproof.users.envelope.user import EnvelopeUser
 class Store(RaftKv):
     host = os.environ["STORE"]

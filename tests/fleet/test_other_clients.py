@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 from locust.env import Environment
 
-from swarmproof.fleet._recording.other_clients import OthersRequests, record_all_requests
 from swarmproof.judge import judge
-from swarmproof.records.latency import LatencyStore
+from swarmproof.load.fleet.recording.other_clients import OthersRequests, record_all_requests
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
 from tests.fleet.pages import SLOW_S, pages

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from swarmproof.fleet._load.pauses import take_pauses_now
+from swarmproof.load.fleet.load_control.pauses import take_pauses_now
 
 
 @pytest.fixture(autouse=True)

@@ -7,10 +7,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from swarmproof.fleet._monitoring.progress import MAX_OPERATIONS, progress_line, recent_rate
-from swarmproof.fleet._recording.generator_health import Health
-from swarmproof.records.latency import LatencyRecorder, LatencyStore
-from swarmproof.records.offered import Offered
+from swarmproof.load.fleet.monitoring.progress import MAX_OPERATIONS, progress_line, recent_rate
+from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.offered import Offered
 
 MS = 1_000_000
 S = 1_000_000_000

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.report.generator import generator_lines
+from swarmproof.report.topics.generator import generator_lines
 from tests.locustfiles.runs import run_locust
 from tests.processes import ServerProcess
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet._distributed import record_transfer
-from swarmproof.fleet._distributed.record_transfer import MAX_UNSHIPPED_DELTAS, Receiver, Shipper
-from swarmproof.fleet._recording.load_info import without_secrets
+from swarmproof.load.fleet.distributed import record_transfer
+from swarmproof.load.fleet.distributed.record_transfer import MAX_UNSHIPPED_DELTAS, Receiver, Shipper
+from swarmproof.load.fleet.recording.load_info import without_secrets
 from swarmproof.records.run_directory import RunDirectory
 
 

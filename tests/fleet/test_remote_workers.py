@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 from tests.fleet.network import Network, require_namespaces
 from tests.fleet.test_main_job import WITHIN_S, assert_valid, wait_for_load

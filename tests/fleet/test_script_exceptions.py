@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 from gevent import getcurrent
 
-from swarmproof.fleet._recording.script_exceptions import on_user_error
 from swarmproof.judge import judge
-from swarmproof.records.evidence import note_loss
+from swarmproof.load.fleet.recording.script_exceptions import on_user_error
+from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import LocustRun, run_locust
@@ -81,7 +81,7 @@ def test_an_assert_that_fails_is_the_users_own_check_of_the_server(
 def test_the_master_reports_an_exception_of_a_worker_that_stops_slowly(tmp_path: Path) -> None:
     script = tmp_path / "late.py"
     script.write_text(
-        "import gevent, locust, pathlib, swarmproof.fleet.extension\n"
+        "import gevent, locust, pathlib, swarmproof.load.fleet.extension\n"
         "class Late(locust.User):\n"
         "    tasks = [lambda self: gevent.sleep(0.1)]\n"
         "    def on_stop(self):\n"

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from swarmproof.records.run_directory import VERDICT_JSON
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.leftovers import swarmproof
 
 SCRIPT = """

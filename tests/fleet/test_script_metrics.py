@@ -17,10 +17,10 @@ from playwright.sync_api import expect
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof import run_plan
-from swarmproof.records._metric_store import MetricStore
+from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import write_html
+from swarmproof.report.pages.html import write_html
 from tests.browser import chromium, keep, nameless, too_faint
 from tests.fleet.pages import pages
 from tests.fleet.test_extension import free_port

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet._startup.settings import BUILT_IN, USER_SCRIPT, Settings
+from swarmproof.load.fleet.startup.settings import BUILT_IN, USER_SCRIPT, Settings
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.processes import ROOT
 from tests.verdicts import assert_exit

@@ -10,8 +10,8 @@ from xml.etree import ElementTree
 
 import pytest
 
+from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import read_violations
 from tests.locustfiles.runs import free_port
 from tests.processes import ROOT
 

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from swarmproof.records.faults import FaultRecord, append_fault
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
 from tests.fleet.test_extension import free_port, locust, run_locust
 from tests.locustfiles.runs import run_locust as run_scenario

@@ -10,13 +10,13 @@ import pytest
 from gevent import socket
 from locust.env import Environment
 
-from swarmproof.fleet._load import time_slices
-from swarmproof.fleet._load.time_slices import in_turns
-from swarmproof.fleet._processes.base import AFTER_THE_SECOND_S, RunExtension
-from swarmproof.fleet._processes.master import Commander
-from swarmproof.fleet._recording.generator_health import Health
-from swarmproof.fleet._recording.user_records import Loading
-from swarmproof.records.offered import Offered
+from swarmproof.load.fleet.load_control import time_slices
+from swarmproof.load.fleet.load_control.time_slices import in_turns
+from swarmproof.load.fleet.processes.base import AFTER_THE_SECOND_S, RunExtension
+from swarmproof.load.fleet.processes.master import Commander
+from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.load.fleet.recording.user_records import Loading
+from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.recorder import recorder
 
 DEADLINE_S = 20
@@ -61,7 +61,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         part("progress")
         return {}
 
-    monkeypatch.setattr("swarmproof.fleet._processes.master.progress_line", progress_line)
+    monkeypatch.setattr("swarmproof.load.fleet.processes.master.progress_line", progress_line)
     environment = Environment()
     environment.create_local_runner()
     anything = SimpleNamespace(

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet._monitoring.metrics import RunCollector
-from swarmproof.fleet._processes.load_end import LoadEnd
 from swarmproof.judge import judge
-from swarmproof.locust_adapter.in_flight import record_request
-from swarmproof.records.latency import FAILED, OK, LatencyLog
+from swarmproof.load.fleet.monitoring.metrics import RunCollector
+from swarmproof.load.fleet.processes.load_end import LoadEnd
+from swarmproof.load.locust_adapter.http_clients.in_flight import record_request
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON, VERDICT_JSON, RunDirectory
 from tests.judge.synthetic import fault

@@ -14,13 +14,15 @@ import pytest
 
 import swarmproof
 from swarmproof.records.run_directory import VERDICT_JSON
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import ROOT, Process, wait_until
 
 pytestmark = pytest.mark.slow
 
 WITHOUT_UNIX = {"PYTHONPATH": os.pathsep.join((str(Path(__file__).with_name("without_unix")), str(ROOT)))}
-SUPERVISOR = ("running", "launcher", "targets", "faults", "disks", "network", "runtime.guard", "runtime.process")
+SUPERVISOR = ("running.", "targets.", "faults")
+#: The parts of those packages that scripts need too.
+SHARED = re.compile(r"running\.(api|plan)\b|targets\.(stores\b|runtime\b(?!\.(guard|process)$))")
 
 LOCUSTFILE = """
 import os, sys
@@ -99,7 +101,8 @@ import pwd
     done = python("-c", script)
     assert re.search(r"ModuleNotFoundError: .*'pwd'.*\n\Z", done.stderr), done.stderr
     assert "swarmproof.workloads.ledger.ledger" in done.stdout.split()
-    assert not {f"swarmproof.{name}" for name in SUPERVISOR} & set(done.stdout.split())
+    loaded = re.findall(r"\bswarmproof\.(\S+)", done.stdout)
+    assert [name for name in loaded if name.startswith(SUPERVISOR) and not SHARED.match(name)] == []
 
 
 @pytest.mark.extended

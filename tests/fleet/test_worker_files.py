@@ -7,8 +7,8 @@ from contextlib import closing
 
 import pytest
 
-from swarmproof.fleet._startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
-from swarmproof.runtime.ports import free_ports
+from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import Process
 
 SCRIPT = """
@@ -49,7 +49,7 @@ UNSENT = ["cases/a.url", "flag", "listed/b", "more/a.txt"]
 TLS_CLIENT = """
 from gevent import monkey; monkey.patch_all()
 import socket, ssl, struct, sys, gevent
-from swarmproof.fleet._final_reads._tls_resets import raising_tls_resets
+from swarmproof.load.fleet.final_reading.tls_resets import raising_tls_resets
 
 def serve(resets):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -80,7 +80,7 @@ def test_files_that_were_not_sent_or_not_fetched_do_not_pass(tmp_path):
         file.write_text(SCRIPT)
     port = str(free_ports(1)[0])
     worker = ["env", "-C", str(copy), sys.executable, "-m", LOCUST_PROGRAM, "--worker", "--master-port", port]
-    master = [sys.executable, "-m", "swarmproof.cli", "run", "locustfile.py", "-u", "1", "-t", "60s"]
+    master = [sys.executable, "-m", "swarmproof.commands.cli", "run", "locustfile.py", "-u", "1", "-t", "60s"]
     master += ["--expect-workers", "1", "--master-bind-port", port]
     with closing(Process(worker, env={COPY_VARIABLE: str(copy)})):
         done = subprocess.run(master, cwd=here, capture_output=True, text=True, timeout=90, check=False)

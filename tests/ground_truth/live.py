@@ -8,7 +8,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth import cases, store
 from tests.ground_truth.cases import Case
 from tests.ground_truth.entries import COMMAND, SERVER, TARGET_KINDS

@@ -5,7 +5,7 @@ import sys
 import urllib.request
 from contextlib import closing
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import Process, wait_until
 
 DEADLINE_S = 200

@@ -10,14 +10,14 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import liveness
+from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.history import read_history
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import Check
-from swarmproof.records.evidence import _CONNECTS, _USERS_ENDED, _USERS_STARTED
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.evidence import _CONNECTS, _USERS_ENDED, _USERS_STARTED
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
 
 #: The name of a user's next request, by the time and the number of its earlier ones. None idles, and STOP ends it.
 Script = Callable[[float, int], str | None]

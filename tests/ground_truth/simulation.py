@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import msgpack
 
-from swarmproof.records.latency import FAILED, OK, UNKNOWN, LatencyRecorder
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyRecorder
 from tests.ground_truth import store
 from tests.ground_truth.entries import CLUSTER, TARGET_KINDS
 from tests.ground_truth.truth import Truth

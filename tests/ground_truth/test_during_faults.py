@@ -6,12 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import thresholds
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
-from swarmproof.outages.costs import _Costs
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.report.series import percentile_curves
+from swarmproof.judge.outages.costs import _Costs
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.report.pages.series import percentile_curves
 from tests.judge.synthetic import S
 
 ZERO, MS = 1000 * S, S // 1000

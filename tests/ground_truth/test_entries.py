@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge.claims import ANY_CLAIMS
-from swarmproof.plan.schema import TARGET_KINDS
+from swarmproof.running.plan.schema import TARGET_KINDS
 from swarmproof.users.store.base import KEYS
 from swarmproof.users.store.workloads import WORKLOADS
 from tests.ground_truth import cases, entries, store, truth

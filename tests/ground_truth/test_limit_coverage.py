@@ -4,18 +4,19 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge import judge
-from swarmproof.judge._rules import FAILED_REQUESTS
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import _observations, thresholds
-from swarmproof.judge.checks.limits import PHASES, split_limits
+from swarmproof.judge.checks import observations
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.checks.performance.limits import PHASES, split_limits
 from swarmproof.judge.history import read_history
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.judge.observations.rules import FAILED_REQUESTS
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.gate import exit_code, judge_changes, read_change
 from tests.ground_truth.outage_simulation import World
 from tests.judge.checks.test_evidence import NOW, a_run
 from tests.judge.synthetic import S
@@ -55,7 +56,7 @@ def verdict(limits, **run):
 
 
 def has_noted_failures(case):
-    check = _observations.check(case)
+    check = observations.check(case)
     return check is not None and any(one.kind == FAILED_REQUESTS for one in check.observations)
 
 

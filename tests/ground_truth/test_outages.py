@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.judge.checks import thresholds
+from swarmproof.judge.checks.performance import thresholds
 from tests.ground_truth.outage_simulation import BROKEN, CLEAN, SOUND, STOP, World, checked, result_of, results
 
 SEEDS = 4

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import pytest
 
 from swarmproof import RunResult, run_plan
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.delay_server import FAST_S, REFUSALS, SLOW_S
 from tests.ground_truth.expected import OUTAGE_ERROR_S
 from tests.processes import Process, wait_until

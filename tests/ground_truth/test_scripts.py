@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.locust_adapter._hidden_failures import was_closed_while_idle
-from swarmproof.records._observations import read_observations
-from swarmproof.records.latency import LatencyStore
+from swarmproof.load.locust_adapter.http_clients.hidden_failures import was_closed_while_idle
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running._thread_errors import observe_thread_errors
+from swarmproof.running.thread_errors import observe_thread_errors
 from swarmproof.users.store.asking import Answer
 from swarmproof.workloads.sets.tasks import LARGE, Sets
 from tests.dishonest.f00d_device import DISCONNECT, Device

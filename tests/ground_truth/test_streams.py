@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from tests.verdicts import code_of_run
 

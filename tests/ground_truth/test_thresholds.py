@@ -7,15 +7,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.judge import judge
-from swarmproof.judge._rules import UNUSED_TOLERANCE, WEAK_THRESHOLD
-from swarmproof.judge.checks.limits import ThresholdError, read_limit, split_limits
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import parse_plan
-from swarmproof.plan.toml import dump_toml
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder
-from swarmproof.report.gate import GateError, read_change
-from swarmproof.search.variants import BasePlan
+from swarmproof.judge.checks.performance.limits import ThresholdError, read_limit, split_limits
+from swarmproof.judge.observations.rules import UNUSED_TOLERANCE, WEAK_THRESHOLD
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
+from swarmproof.report.comparison.gate import GateError, read_change
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.running.plan.toml import dump_toml
+from swarmproof.running.search.variants import BasePlan
 from tests.judge.checks.test_evidence import NOW, a_run
 from tests.judge.synthetic import S
 

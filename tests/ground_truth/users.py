@@ -7,8 +7,8 @@ from typing import Any
 import locust
 
 import swarmproof
-from swarmproof.fleet import extension  # noqa: F401
-from swarmproof.stores.store import Node
+from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.targets.stores.store import Node
 
 ACCOUNTS = ("a", "b", "c", "d")
 OPENING_BALANCE = 100_000

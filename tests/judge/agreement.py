@@ -11,7 +11,7 @@ from collections import Counter
 
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.histories import FLAVOURS, Shape, random_history
 from tests.judge.reference import is_linearizable
 

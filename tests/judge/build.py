@@ -3,7 +3,7 @@
 from itertools import count
 from typing import Any
 
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 
 _ids = count(1)
 

@@ -3,7 +3,7 @@
 import random
 from dataclasses import replace
 
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 
 FLAVOURS = ("register", "cas", "versioned deletes", "plain deletes", "appends", "mixed appends", "reused values", "all")
 

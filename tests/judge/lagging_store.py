@@ -6,7 +6,7 @@ The simulator knows the truth: which acknowledged writes each read lacked.
 import random
 from dataclasses import dataclass, field
 
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 
 
 @dataclass

@@ -8,7 +8,7 @@ without a name, always the same one for the same version.
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 
 NEVER = float("inf")
 

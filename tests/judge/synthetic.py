@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.latency import FAILED, OK, UNKNOWN, LatencyLog, LatencyRecorder
-from swarmproof.records.operations import Operation, OperationLog
+from swarmproof.records.histories.operations import Operation, OperationLog
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.violations import ViolationLog
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.records.violations import ViolationLog
 
 S = 1_000_000_000
 MS = 1_000_000

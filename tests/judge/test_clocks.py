@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.judge import INVALID, VALID, judge
 from swarmproof.records.clocks import ClockOffset, write_clocks
-from swarmproof.records.operations import OperationLog
+from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 
 MS = 1_000_000

@@ -6,19 +6,19 @@ from typing import Any
 
 import pytest
 
-from swarmproof.faults.probe import PROBE_KEY
+from swarmproof.faults.scheduling.probe import PROBE_KEY
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Check, Verdict, judge, judge_file
 from swarmproof.judge.claims import ANY_CLAIMS, ESTABLISHED_BY, KEYS, NO_LOST_WRITES, conclude
 from swarmproof.judge.transactions.levels import LEVELS
 from swarmproof.judge.verdict import NO_WRITE_CHECKED, Examined
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import built_in_plans, load_plan
-from swarmproof.records.events import EventLog
-from swarmproof.records.operations import HistoryError, OperationLog
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import HistoryError, OperationLog
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.report.outcome import check_path, export
-from swarmproof.report.printer import Printer
+from swarmproof.report.text.printer import Printer
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import built_in_plans, load_plan
 
 PAIRS = [(workload, claim) for workload, claims in ESTABLISHED_BY.items() for claim in claims]
 WITH_FINAL_READS = [KEYS, "list-append", "set", "counter"]

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, judge
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.judge.synthetic import simulate, write_run
 

@@ -7,11 +7,11 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import durability
+from swarmproof.judge.checks.consistency import durability
 from swarmproof.judge.claims import NO_LOST_WRITES
 from swarmproof.judge.history import read_history
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
+from swarmproof.records.run.faults import FaultRecord
 from tests.judge.build import append, delete, get, put
 from tests.judge.models.test_models import Line, judged, op
 

@@ -5,9 +5,10 @@ from typing import Any
 import pytest
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import generator, thresholds
+from swarmproof.judge.checks import generator
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
-from swarmproof.records.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 
 S = 1_000_000_000
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from swarmproof.judge._idle_pods import doubts
-from swarmproof.outages._detection import Outage, State
-from swarmproof.outages.impact import Impact
-from swarmproof.records._run_info import MemberInfo, TargetInfo
-from swarmproof.records.faults import FaultRecord
+from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.impact import Impact
+from swarmproof.judge.traffic.idle_pods import doubts
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.run_info import MemberInfo, TargetInfo
 
 
 def impact(chosen: str, *, has_outage: bool = False) -> Impact:

@@ -9,11 +9,11 @@ from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.protocols.host import Host
-from swarmproof.records.events import EventLog
-from swarmproof.records.existing_clusters import UNSUPPORTED, ExistingCluster, write_clusters
-from swarmproof.records.operations import OperationLog
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import OperationLog
+from swarmproof.records.histories.writers import Writer
+from swarmproof.records.run.existing_clusters import UNSUPPORTED, ExistingCluster, write_clusters
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import Writer
 
 MARK = "0123abcd"
 OLDER = "append cart a,; get cart old,a,"

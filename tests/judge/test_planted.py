@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Limits, check_history, judge
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.synthetic import S, fault, simulate, write_run
 
 History = list[Operation]

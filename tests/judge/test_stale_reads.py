@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.history import read_history
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.build import append, cas, delete, get, put
 from tests.judge.lagging_store import lagging_history
 

@@ -8,11 +8,11 @@ import pytest
 
 from swarmproof.judge import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, judge
 from swarmproof.judge.verdict import MISSED, Check, Verdict
-from swarmproof.records import violations as kinds
-from swarmproof.records.latency import LatencyLog, LatencyRecorder
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
+from swarmproof.records.measurements import violations as kinds
+from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.violations import ViolationLog
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.records.violations import ViolationLog
 from tests.judge.synthetic import S, fault, simulate, write_run
 
 

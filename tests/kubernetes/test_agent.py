@@ -8,14 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof._kubernetes import Cluster
-from swarmproof.network.packets import Impairment, Route, total
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.container import PROCESSES, TRAFFIC, Containers
 from swarmproof.systems.kubernetes.agent.inside.lease import KILLED_AFTER_S, LEASE_S
 from swarmproof.systems.kubernetes.agent.network import PodNetwork
 from swarmproof.systems.kubernetes.agent.processes import PodProcesses
 from swarmproof.systems.kubernetes.agent.routes import Place
+from swarmproof.targets.kubernetes_api import Cluster
+from swarmproof.targets.network.packets import Impairment, Route, total
+from swarmproof.targets.runtime.errors import TargetError
 from tests.kubernetes import peers
 from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, new_namespace, objects
 from tests.kubernetes.peers import ask, call

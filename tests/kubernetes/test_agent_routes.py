@@ -2,10 +2,10 @@
 
 import json
 
-from swarmproof.network.packets import Impairment, Route
-from swarmproof.plan.schema import load_plan
-from swarmproof.search.explore.candidates import candidates_of
+from swarmproof.running.plan.schema import load_plan
+from swarmproof.running.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent.routes import OTHER_POD, Place, backends_of, paths_at
+from swarmproof.targets.network.packets import Impairment, Route
 from tests.kubernetes import peers
 
 CUT, SLOW = Impairment(loss=1.0), Impairment(delay_s=0.1)

@@ -12,7 +12,7 @@ import pytest
 import websocket
 from websockets.asyncio.server import serve
 
-from swarmproof._kubernetes import ApiUnreachable, Channel
+from swarmproof.targets.kubernetes_api import ApiUnreachable, Channel
 from tests.certificates import make_certificates
 
 

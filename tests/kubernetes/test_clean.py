@@ -5,11 +5,11 @@ import time
 
 import pytest
 
-from swarmproof._kubernetes import Cluster, labels, registration
-from swarmproof.runtime.errors import TargetError
-from swarmproof.stores.run_notes import RunNote
-from swarmproof.systems.kubernetes import templates
+from swarmproof.systems.kubernetes.deploys import templates
 from swarmproof.systems.kubernetes.leftovers import Cleaner
+from swarmproof.targets.kubernetes_api import Cluster, labels, registration
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.stores.run_notes import RunNote
 from tests.kubernetes.cluster import CONTEXT, apply, kubectl, objects
 from tests.kubernetes.target_manifests import workload
 from tests.leftovers import swarmproof

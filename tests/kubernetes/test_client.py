@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof._kubernetes import ApiError, ApiUnreachable, Cluster, Permission
-from swarmproof._kubernetes.channel import STATUS, STDOUT, exit_code
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.kubernetes_api import ApiError, ApiUnreachable, Cluster, Permission
+from swarmproof.targets.kubernetes_api.channel import STATUS, STDOUT, exit_code
+from swarmproof.targets.runtime.errors import TargetError
 from tests.kubernetes.cluster import CONTEXT, kubectl, objects, restricted_kubeconfig
 from tests.kubernetes.images import BUSYBOX
 

@@ -2,7 +2,7 @@
 
 import time
 
-from swarmproof.systems.kubernetes.events import Events
+from swarmproof.systems.kubernetes.monitoring.events import Events
 from swarmproof.systems.kubernetes.pod import Pod
 
 

@@ -7,11 +7,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof._kubernetes import ApiError
-from swarmproof.plan.errors import PlanError
-from swarmproof.runtime.errors import TargetError
-from swarmproof.systems.kubernetes import exposure, migration
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.systems.kubernetes.copying import exposure
+from swarmproof.systems.kubernetes.deploys import migration
 from swarmproof.systems.kubernetes.entrances import Entrances
+from swarmproof.targets.kubernetes_api import ApiError
+from swarmproof.targets.runtime.errors import TargetError
 from tests.kubernetes.cluster import SLOWLY, apply, kubectl, objects
 from tests.kubernetes.target_manifests import listed, named, service, workload, write_kubeconfig
 from tests.kubernetes.target_runs import write_plan

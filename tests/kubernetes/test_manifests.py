@@ -10,20 +10,20 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof._kubernetes import ApiError
-from swarmproof.faults.schedule import FaultMistake, parse_fault
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.schema import load_plan
-from swarmproof.redaction import redact
-from swarmproof.redaction.known import forget
-from swarmproof.runtime.errors import TargetError
-from swarmproof.search.explore.candidates import candidates_of
-from swarmproof.systems.kubernetes import isolation, neighbours
+from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.known import forget
+from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.schema import load_plan
+from swarmproof.running.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent import needs
-from swarmproof.systems.kubernetes.manifests import tables_in
-from swarmproof.systems.kubernetes.usage import read_quantity
+from swarmproof.systems.kubernetes.copying import isolation, neighbours
+from swarmproof.systems.kubernetes.copying.manifests import tables_in
+from swarmproof.systems.kubernetes.monitoring.usage import read_quantity
 from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.kubernetes_api import ApiError
+from swarmproof.targets.runtime.errors import TargetError
 from tests.kubernetes.target_manifests import named, service, workload, write_kubeconfig
 from tests.kubernetes.target_runs import write_plan
 

@@ -7,13 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from swarmproof._kubernetes import Cluster
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.records.faults import read_faults
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.errors import TargetError
-from swarmproof.systems.kubernetes import templates
+from swarmproof.systems.kubernetes.deploys import templates
 from swarmproof.systems.kubernetes.leftovers import Cleaner
+from swarmproof.targets.kubernetes_api import Cluster
+from swarmproof.targets.runtime.errors import TargetError
 from tests.faults.deploy_runs import APP, UNTIL_HEALED, Run, assert_versions_match, parse_served
 from tests.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, objects, restricted_kubeconfig
 from tests.kubernetes.target_manifests import listed, named, service, workload

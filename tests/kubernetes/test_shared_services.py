@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records._deploys import ROLLOUT, Deploy, InstanceRun, Phase
-from swarmproof.records.latency import OK, LatencyLog
-from swarmproof.records.latency_recorder import LatencyRecorder
+from swarmproof.records.measurements.latency import OK, LatencyLog
+from swarmproof.records.measurements.latency_recorder import LatencyRecorder
+from swarmproof.records.run.deploys import ROLLOUT, Deploy, InstanceRun, Phase
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.entrances import Entrances
 from tests.judge.checks.test_deploys import START, a_fault, at

@@ -15,7 +15,7 @@ from urllib.request import urlopen
 
 import pytest
 
-from swarmproof.records import _service_kinds as kinds
+from swarmproof.records.run import service_kinds as kinds
 from tests.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig
 from tests.kubernetes.target_manifests import listed, named, service, workload
 from tests.kubernetes.target_runs import BROWSING, checks_of, faults_of, lines_of, run, write_plan

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet._startup.arguments import LocustfileInfo
-from swarmproof.launcher._inspection import inspect_locustfile
-from swarmproof.launcher._pods import files
-from swarmproof.runtime.errors import TargetError
+from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.running.launcher.inspection import inspect_locustfile
+from swarmproof.running.launcher.pods import files
+from swarmproof.targets.runtime.errors import TargetError
 
 KUBECONFIG = "apiVersion: v1\nclusters: []\ncontexts: []\n"
 STRAY = {

@@ -4,16 +4,16 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof._kubernetes import registration
-from swarmproof.api.execution import run_in_process
-from swarmproof.launcher._pods.manifest import PERMISSIONS, job_manifest
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.load_tables import KubernetesTable
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import parse_plan
-from swarmproof.plan.toml import dump_toml
-from swarmproof.runtime.errors import TargetError
-from swarmproof.search.variants import BasePlan
+from swarmproof.running.api.execution import run_in_process
+from swarmproof.running.launcher.pods.manifest import PERMISSIONS, job_manifest
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.load_tables import KubernetesTable
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.running.plan.toml import dump_toml
+from swarmproof.running.search.variants import BasePlan
+from swarmproof.targets.kubernetes_api import registration
+from swarmproof.targets.runtime.errors import TargetError
 from tests.components import yaml_data
 
 LOAD = '[load]\nlocustfile = "envelope"\nrun_time = "1s"\n'

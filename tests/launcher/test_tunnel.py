@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.launcher._pods.tunnel import WINDOW_BYTES, Kind, Tunnel
+from swarmproof.running.launcher.pods.tunnel import WINDOW_BYTES, Kind, Tunnel
 
 
 @seed(1)

@@ -5,7 +5,7 @@ from typing import Any
 
 from locust import TaskSet, constant, events, task
 
-from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.load.fleet import extension  # noqa: F401
 from swarmproof.users.envelope.user import EnvelopeUser
 
 RAN: dict[str, int] = {}

@@ -17,22 +17,22 @@ from locust.clients import HttpSession
 from locust.env import Environment
 from locust.exception import InterruptTaskSet, RescheduleTask, StopTest, StopUser
 
-from swarmproof.records._lineage import note_failure
-from swarmproof.records._metric_store import MetricStore
-from swarmproof.records._metrics import MetricRecorder
+from swarmproof.records.measurements.metric_store import MetricStore
+from swarmproof.records.measurements.metrics import MetricRecorder
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.lineage import note_failure
 
 
 @pytest.fixture
 def api(monkeypatch: pytest.MonkeyPatch) -> Any:
-    from swarmproof.fleet._conclusion import claims
+    from swarmproof.load.fleet.conclusion import claims
 
     monkeypatch.setattr(claims, "_records_every_test", claims._records_every_test)  # the import sets it
     monkeypatch.setattr(recorder, "metrics", MetricRecorder())
     monkeypatch.setattr(recorder.latency, "stopped_ns", None)
-    from swarmproof.load import _metrics
+    from swarmproof.load import metrics
 
-    return _metrics
+    return metrics
 
 
 def counts() -> dict[str, list[int]]:

@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 
 import swarmproof
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import LAUNCHER, ROOT
 
 SCENARIO = str(Path(__file__).with_name("options_scenario.py"))

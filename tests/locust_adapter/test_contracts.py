@@ -30,7 +30,7 @@ from locust.rpc import Message, rpc
 from locust.runners import Runner, WorkerRunner
 from locust.stats import RequestStats, StatsCSV, StatsCSVFileWriter, StatsError
 
-from swarmproof.locust_adapter import (
+from swarmproof.load.locust_adapter import (
     final_csv,
     frames,
     html_report,

@@ -14,11 +14,11 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.records._run_info import read_run_info
-from swarmproof.records.faults import read_faults
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import LAUNCHER, wait_until
 
 pytestmark = pytest.mark.slow
@@ -32,7 +32,7 @@ from locust import LoadTestShape, User, constant, events, task
 from locust.runners import MasterRunner
 
 if not os.environ.get("STOCK"):
-    import swarmproof.fleet.extension
+    import swarmproof.load.fleet.extension
 
 def set_up(environment, **_):
     if not isinstance(environment.runner, MasterRunner):
@@ -44,8 +44,8 @@ else:
     events.test_start.add_listener(set_up)
 
 if os.environ.get("SETUP_S") and not os.environ.get("STOCK"):
-    from swarmproof.locust_adapter import _run_time
-    _run_time.SETUP_WITHIN_S = 1.0
+    from swarmproof.load.locust_adapter import run_time
+    run_time.SETUP_WITHIN_S = 1.0
 
 if os.environ.get("SHAPE"):
     class Shape(LoadTestShape):

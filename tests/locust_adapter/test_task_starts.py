@@ -13,7 +13,7 @@ from locust.env import Environment
 from locust.exception import StopUser
 from locust.user.markov_taskset import MarkovTaskSet, transition
 
-from swarmproof.locust_adapter._task_starts import GreenletSchedule, schedule_tasks, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import GreenletSchedule, schedule_tasks, take_lateness_ns
 
 
 @pytest.fixture(autouse=True)

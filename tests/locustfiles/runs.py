@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof import locustfiles
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.measurements.violations import read_violations
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import read_violations
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import CONDITION_DEADLINE_S, Process
 from tests.verdicts import code_of_run
 

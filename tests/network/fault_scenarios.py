@@ -7,10 +7,10 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from swarmproof.faults.schedule import parse_fault
-from swarmproof.plan.networks import choose_network
-from swarmproof.plan.schema import parse_plan
+from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.plan.networks import choose_network
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.private_network import enter_if_chosen
 from swarmproof.running.supervisor import Supervisor
 from tests.network.hub_scenarios import Traffic, pending

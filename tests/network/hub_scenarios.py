@@ -19,14 +19,14 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.network.links import CLIENTS
-from swarmproof.network.namespaces.entering import enter
-from swarmproof.network.namespaces.hub import PROBES, Hub
-from swarmproof.network.namespaces.routing import HUB_ADDRESS
-from swarmproof.network.packets import Impairment, PacketCounts, Route
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import NodeSpec
+from swarmproof.targets.network.links import CLIENTS
+from swarmproof.targets.network.namespaces.entering import enter
+from swarmproof.targets.network.namespaces.hub import PROBES, Hub
+from swarmproof.targets.network.namespaces.routing import HUB_ADDRESS
+from swarmproof.targets.network.packets import Impairment, PacketCounts, Route
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import NodeSpec
 
 WAIT_S = 30
 CUT = Impairment(loss=1)

@@ -34,7 +34,7 @@ def test_faults_act_on_tcp_and_udp():
 
 @pytest.mark.extended
 def test_faults_need_no_root():
-    probe = "from swarmproof.network.namespaces.entering import enter; import pytest; enter()"
+    probe = "from swarmproof.targets.network.namespaces.entering import enter; import pytest; enter()"
     for python in sys.executable, "/usr/bin/python3":
         with suppress(PermissionError, FileNotFoundError):
             if subprocess.run([python, "-c", probe], env=ENV, cwd="/", check=False, **NOBODY).returncode == 0:

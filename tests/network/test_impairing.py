@@ -3,9 +3,9 @@ import struct
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.network import impairing
-from swarmproof.network.impairing import ACK, RST, SYN, TCP, UDP, Impairer
-from swarmproof.network.packets import Impairment, PacketCounts
+from swarmproof.targets.network import impairing
+from swarmproof.targets.network.impairing import ACK, RST, SYN, TCP, UDP, Impairer
+from swarmproof.targets.network.packets import Impairment, PacketCounts
 
 PAIR = bytes(range(8))
 CUT = Impairment(loss=1)

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.networks import choose_network
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import parse_plan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.networks import choose_network
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import parse_plan
 from tests.components import require_namespaces
 from tests.network import fault_scenarios
 from tests.network.fault_scenarios import IDLE, PLAN

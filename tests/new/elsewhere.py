@@ -40,7 +40,7 @@ _EXPECTED = {
 
 def write_new(kind: str, parent: Path) -> Written:
     name, files, main = _EXPECTED[kind]
-    done = run("swarmproof.cli", "new", kind, name, directory=parent)
+    done = run("swarmproof.commands.cli", "new", kind, name, directory=parent)
     assert (done.returncode, done.stderr) == (0, "")
     assert all(file in done.stdout for file in files)
     return Written(kind, parent / name, files, main)

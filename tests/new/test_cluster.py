@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.new.protocol import write_cluster
+from swarmproof.commands.new.protocol import write_cluster
 from tests.examples.cluster_runs import assert_survives_all_three_faults
 from tests.new.elsewhere import run
 
@@ -23,7 +23,7 @@ def test_the_path_of_the_interpreter_is_quoted(tmp_path: Path, monkeypatch: pyte
 @pytest.mark.extended
 @pytest.mark.parametrize("first_line", ["", 'network = "proxy"\n'], ids=["auto", "proxy"])
 def test_the_plan_is_valid(tmp_path: Path, first_line: str) -> None:
-    assert run("swarmproof.cli", "new", "cluster", "mine", directory=tmp_path).returncode == 0
+    assert run("swarmproof.commands.cli", "new", "cluster", "mine", directory=tmp_path).returncode == 0
     plan = tmp_path / "mine" / "plan.toml"
     plan.write_text(first_line + plan.read_text())
     assert_survives_all_three_faults(run_plan(plan, out=tmp_path, timeout=240), "role=leader term={term}\n")

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.new import commands, compose
-from swarmproof.new.protocol import NewFilesError
+from swarmproof.commands.new import commands, compose
+from swarmproof.commands.new.protocol import NewFilesError
 
 SERVICES = {
     "admin": {"image": "adminer", "ports": [{"target": 8080, "published": "8081"}]},

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.new import commands
-from swarmproof.new.protocol import NewFilesError
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import load_plan
+from swarmproof.commands.new import commands
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import load_plan
 from tests.kubernetes.target_manifests import listed, service, workload, write_kubeconfig
 
 

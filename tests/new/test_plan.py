@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.new.plan import plan_text, write_plan
-from swarmproof.new.protocol import NewFilesError
-from swarmproof.plan.schema import load_plan
+from swarmproof.commands.new.plan import plan_text, write_plan
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.running.plan.schema import load_plan
 from tests.leftovers import swarmproof
 
 SCRIPT = "from locust import HttpUser\n\n\nclass Page(HttpUser):\n    host = 'http://localhost:8123/api'\n"

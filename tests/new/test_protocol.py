@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.new.protocol import CONTENTS, check_name
+from swarmproof.commands.new.protocol import CONTENTS, check_name
 from tests.leftovers import swarmproof
 from tests.new.elsewhere import run, write_new
 from tests.processes import ROOT, Process
@@ -20,7 +20,7 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.extended
 def test_its_plan_ends_with_a_verdict_from_another_folder_too(written: Path) -> None:
-    done = run("swarmproof.cli", "run", f"{written.name}/plan.toml", "-t", "7s", directory=written.parent)
+    done = run("swarmproof.commands.cli", "run", f"{written.name}/plan.toml", "-t", "7s", directory=written.parent)
     assert "device_lines ready at tcp://127.0.0.1:" in done.stdout
     starved = "the generator itself was the bottleneck" in done.stdout
     assert starved or "verdict VALID" in done.stdout, done.stdout + done.stderr
@@ -87,7 +87,9 @@ def test_a_folder_that_is_a_file_is_told(tmp_path: Path) -> None:
 def test_the_templates_are_package_data() -> None:
     data = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     patterns = data["tool"]["setuptools"]["package-data"]["swarmproof"]
-    templates = [path.relative_to(ROOT / "swarmproof") for path in (ROOT / "swarmproof/new/templates").rglob("*.*")]
+    templates = [
+        path.relative_to(ROOT / "swarmproof") for path in (ROOT / "swarmproof/commands/new/templates").rglob("*.*")
+    ]
     assert sum(template.parent.name == "protocol" for template in templates) == len(CONTENTS)
     for template in templates:
         assert any(fnmatch.fnmatch(str(template), pattern) for pattern in patterns), template

@@ -34,13 +34,13 @@ def test_the_tests_that_it_writes_pass(written: Written) -> None:
 
 
 def test_files_that_exist_are_left_alone(written: Written) -> None:
-    done = run("swarmproof.cli", "new", written.kind, written.folder.name, directory=written.folder.parent)
+    done = run("swarmproof.commands.cli", "new", written.kind, written.folder.name, directory=written.folder.parent)
     assert done.returncode == 3
     assert "already exists and was not changed" in done.stderr
 
 
 def test_a_name_that_cannot_be_is_refused(written: Written, tmp_path: Path) -> None:
-    done = run("swarmproof.cli", "new", written.kind, "My-Own", directory=tmp_path)
+    done = run("swarmproof.commands.cli", "new", written.kind, "My-Own", directory=tmp_path)
     assert done.returncode == 3
     assert f"'My-Own' cannot be the name of a {written.kind}" in done.stderr
     assert list(tmp_path.iterdir()) == []

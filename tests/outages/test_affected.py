@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from swarmproof.outages.affected import Affected, Clients
-from swarmproof.records.faults import FaultRecord
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.judge.outages.affected import Affected, Clients
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.users.envelope.user import EnvelopeClient
 from swarmproof.users.f00d.user import F00DClient
 from swarmproof.users.kv.raft import RaftKvClient

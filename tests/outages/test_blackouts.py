@@ -3,11 +3,11 @@
 import numpy as np
 import pytest
 
-from swarmproof.judge.checks.liveness import _longest_outage
-from swarmproof.outages._history import NO_KEY, ROW, UserHistory
-from swarmproof.outages.impact import Impact, impacts_of
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.judge.checks.availability.liveness import _longest_outage
+from swarmproof.judge.outages.history import NO_KEY, ROW, UserHistory
+from swarmproof.judge.outages.impact import Impact, impacts_of
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
 
 KILL_S, HEAL_S, END_S = 3.0, 4.05, 8.0
 OFFSETS = [tenth / 10 + 0.003 for tenth in range(10)]

@@ -7,14 +7,15 @@ from pydantic import TypeAdapter
 
 from swarmproof import Outage
 from swarmproof.judge import INVALID
-from swarmproof.judge.checks import liveness
-from swarmproof.outages.costs import write_outages
-from swarmproof.records import latency, operations
-from swarmproof.records.faults import append_fault
-from swarmproof.records.leadership import Leader
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.outages.costs import write_outages
+from swarmproof.records.histories import operations
+from swarmproof.records.measurements import latency
+from swarmproof.records.run.faults import append_fault
+from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.series import fault_bands
+from swarmproof.report.pages.series import fault_bands
 from swarmproof.report.wording import fault_summary, further_elections
 from tests.outages.test_impact import SEEDS, Curve, Load, between
 

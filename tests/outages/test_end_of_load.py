@@ -3,11 +3,11 @@
 import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID
-from swarmproof.judge.checks import liveness
-from swarmproof.outages._history import UserHistory
-from swarmproof.outages.impact import impacts_of
-from swarmproof.records.latency import FAILED, OK
-from swarmproof.records.operations import Operation
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.impact import impacts_of
+from swarmproof.records.histories.operations import Operation
+from swarmproof.records.measurements.latency import FAILED, OK
 from tests.outages.test_impact import Load
 
 

@@ -1,11 +1,11 @@
 """The figures of an exact timeline, on histories made up of regular operations."""
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.outages._figures import detected_ns, missed_requests, normal_again_ns
-from swarmproof.outages._history import UserHistory
-from swarmproof.outages._timeline import Timeline
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.operations import FAIL, OK, Operation
+from swarmproof.judge.outages.figures import detected_ns, missed_requests, normal_again_ns
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.records.histories.operations import FAIL, OK, Operation
+from swarmproof.records.measurements.latency import LatencyStore
 
 MS = 1_000_000
 STRIKE = 100 * NS_PER_S

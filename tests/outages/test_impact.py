@@ -10,14 +10,15 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import faults, liveness, thresholds
+from swarmproof.judge.checks.availability import faults, liveness
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.history import read_history
+from swarmproof.judge.outages.costs import write_outages
 from swarmproof.judge.run_events import gathered
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE
-from swarmproof.outages.costs import write_outages
-from swarmproof.records.faults import FaultRecord, append_fault, read_faults
-from swarmproof.records.latency import FAILED, OK, LatencyLog, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.wording import fault_line
 

@@ -6,12 +6,12 @@ from contextlib import nullcontext
 import gevent
 import pytest
 
-from swarmproof.fleet._recording.destinations import Destinations
-from swarmproof.fleet._recording.observers import observing
-from swarmproof.judge._rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
-from swarmproof.judge.checks._unproven_requests import unanswered
-from swarmproof.outages._incidents import Incident, find_incidents
-from swarmproof.records.evidence import _CONNECTS, Evidence
+from swarmproof.judge.checks.availability.unproven_requests import unanswered
+from swarmproof.judge.observations.rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
+from swarmproof.judge.outages.incidents import Incident, find_incidents
+from swarmproof.load.fleet.recording.destinations import Destinations
+from swarmproof.load.fleet.recording.observers import observing
+from swarmproof.records.measurements.evidence import _CONNECTS, Evidence
 from tests.ground_truth.outage_simulation import STOP, World
 
 

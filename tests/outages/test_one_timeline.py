@@ -7,19 +7,21 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet._monitoring.live_run import Live
-from swarmproof.fleet.web.view import view
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import liveness, thresholds
-from swarmproof.outages._detection import State, find_outages
-from swarmproof.outages._timeline import Timeline
-from swarmproof.outages.costs import write_outages
-from swarmproof.records import latency, operations
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.outages.costs import write_outages
+from swarmproof.judge.outages.detection import State, find_outages
+from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.load.fleet.monitoring.live_run import Live
+from swarmproof.load.fleet.web.view import view
 from swarmproof.records.clocks import CLOCKS_JSON
-from swarmproof.records.faults import append_fault, read_faults
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.histories import operations
+from swarmproof.records.measurements import latency
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.faults import append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
-from swarmproof.report.html import write_html
+from swarmproof.report.pages.html import write_html
 from tests.fleet.web.test_view import extension_of
 from tests.outages.test_downtime import analysed, blocked
 from tests.outages.test_impact import NEVER, Load, between

@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.judge import judge
-from swarmproof.outages._history import UserHistory
-from swarmproof.outages.costs import _Costs, summary_of, write_outages
-from swarmproof.records import latency
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.latency import LatencyLog, LatencyStore
-from swarmproof.records.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, OperationLog
+from swarmproof.judge.outages.costs import _Costs, summary_of, write_outages
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, OperationLog
+from swarmproof.records.measurements import latency
+from swarmproof.records.measurements.latency import LatencyLog, LatencyStore
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
 from tests.outages import test_whole_seconds as seconds

@@ -5,14 +5,16 @@ from collections import Counter
 import pytest
 
 from swarmproof.judge.case import Protocol
-from swarmproof.judge.checks import invariants, liveness, protocol, thresholds
+from swarmproof.judge.checks import invariants, protocol
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
-from swarmproof.records._invariants import VIOLATED
-from swarmproof.records._load_kinds import ACCEPTED_ERRORS, NOT_RECONNECTED, SETUP_NOT_REPEATED
-from swarmproof.records.evidence import _CONNECTS, DATAGRAM_CONNECTS, Evidence
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK
-from swarmproof.records.roles import Role
+from swarmproof.records.measurements.evidence import _CONNECTS, DATAGRAM_CONNECTS, Evidence
+from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.invariants import VIOLATED
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, NOT_RECONNECTED, SETUP_NOT_REPEATED
 from tests.outages.test_impact import Load, between
 
 CALL, DIAL, LOGIN, TICK = "rpc call", "rpc connect", "rpc login", "rpc push tick"

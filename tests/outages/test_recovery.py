@@ -1,7 +1,7 @@
 """What is known by whole seconds only is told as a bound."""
 
-from swarmproof.outages.costs import summary_of
-from swarmproof.outages.recovery import recovery_lines
+from swarmproof.judge.outages.costs import summary_of
+from swarmproof.judge.outages.recovery import recovery_lines
 
 
 def row(source: str, detection_s: float | None, first_ack_s: float | None = None) -> dict[str, object]:

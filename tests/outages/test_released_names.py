@@ -4,10 +4,10 @@ from importlib import import_module
 
 import numpy as np
 
-from swarmproof.fleet._monitoring.live_run import Live
-from swarmproof.judge.checks import liveness
-from swarmproof.outages import costs
-from swarmproof.outages.impact import impacts_of
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.outages import costs
+from swarmproof.judge.outages.impact import impacts_of
+from swarmproof.load.fleet.monitoring.live_run import Live
 from tests.fleet.web.test_view import extension_of
 from tests.outages import test_exact_figures as history
 from tests.outages import test_whole_seconds as seconds

@@ -6,10 +6,10 @@ from itertools import accumulate
 
 import pytest
 
-from swarmproof.outages._stalls import Proof, find_stalls
-from swarmproof.records._stream_life import StreamLife, _streams
-from swarmproof.records._stream_waits import ANSWERED, BROKEN, STOPPED, StreamWaits
+from swarmproof.judge.outages.stalls import Proof, find_stalls
+from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, STOPPED, StreamWaits
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.stream_life import StreamLife, _streams
 
 TOKENS = [0.05] * 100
 

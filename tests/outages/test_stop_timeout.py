@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.judge.checks._outages import doubts_of, recovery_of
-from swarmproof.records.latency import FAILED, OK
+from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of
+from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.outage_simulation import CLEAN, World, checked, result_of
 
 ENDINGS = {"cancelled": None, "timed out": FAILED, "answered": OK}

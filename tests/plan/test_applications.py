@@ -7,10 +7,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.plan.early_environment import early_environment
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.graph import Graph
-from swarmproof.plan.schema import Plan, parse_plan
+from swarmproof.running.plan.early_environment import early_environment
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.graph import Graph
+from swarmproof.running.plan.schema import Plan, parse_plan
 from swarmproof.systems.command.files import MAX_FILE_BYTES
 from swarmproof.targets.references import Fields, expand
 

@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import parse_plan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import parse_plan
 
 LOAD = '[load]\nlocustfile = "envelope"\n'
 COMMAND = '[[target]]\nkind = "command"\n'

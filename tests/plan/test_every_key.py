@@ -17,22 +17,22 @@ from unittest.mock import Mock
 import pytest
 
 import swarmproof
-from swarmproof.api import execution
 from swarmproof.commands import plans, search
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.fleet._startup.arguments import LocustfileInfo
-from swarmproof.launcher.locust_process import LocustFleet
-from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.load_tables import LoadTable, StageTable
-from swarmproof.plan.schema import Plan
-from swarmproof.plan.toml import dump_toml
-from swarmproof.records._run_info import EvidenceBounds
+from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.records.run.run_info import EvidenceBounds
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running import building
-from swarmproof.running._load import describe_load
-from swarmproof.running._resolved import ResolvedPlan
+from swarmproof.running.api import execution
+from swarmproof.running.launcher.locust_process import LocustFleet
+from swarmproof.running.load import describe_load
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.load_tables import LoadTable, StageTable
+from swarmproof.running.plan.schema import Plan
+from swarmproof.running.plan.toml import dump_toml
+from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.running.run_facts import facts_at_start
-from swarmproof.search.capacity.goal import read_goal
+from swarmproof.running.search.capacity.goal import read_goal
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.tables import TABLES
 from tests.certificates import make_certificates
@@ -168,21 +168,21 @@ def nothing_starts(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "sub").mkdir()
     (tmp_path / "a.conf").write_text("a")
-    monkeypatch.setattr("swarmproof.launcher.locust_process.free_ports", lambda count: [7000])
+    monkeypatch.setattr("swarmproof.running.launcher.locust_process.free_ports", lambda count: [7000])
     monkeypatch.setattr(ResolvedPlan, "checked_defines", LocustfileInfo(follows_rate=True))
     for name in ("refuse_without_disks", "refuse_without_clocks"):  # they ask about this machine
         monkeypatch.setattr(building, name, lambda *_: None)
     monkeypatch.setattr(execution, "supervise", lambda request: stop_with(acted_on(request)))
     monkeypatch.setattr(
-        "swarmproof.search.capacity.results.find_capacity",
+        "swarmproof.running.search.capacity.results.find_capacity",
         lambda base, wishes, settings: stop_with(base.values, read_goal(base, wishes), settings),
     )
     monkeypatch.setattr(
-        "swarmproof.search.explore.explorer.Explorer",
+        "swarmproof.running.search.explore.explorer.Explorer",
         lambda series, scope: stop_with(series.base.variant("", [], 1), series.settings, scope),
     )
-    monkeypatch.setattr("swarmproof.search.repeat.repeat", lambda base, *others: stop_with(base.values, others))
-    monkeypatch.setattr("swarmproof.search.shrink.results.shrink_run", stop_with)
+    monkeypatch.setattr("swarmproof.running.search.repeat.repeat", lambda base, *others: stop_with(base.values, others))
+    monkeypatch.setattr("swarmproof.running.search.shrink.results.shrink_run", stop_with)
 
 
 def acted_on(request) -> list[Any]:
@@ -294,7 +294,7 @@ def test_every_key_of_a_target_matters(kind, tmp_path):
 @pytest.mark.parametrize("kind", ["compose", "kubernetes"])
 def test_every_key_of_a_container_target_is_read(kind):
     """Only in the source, because such a plan needs more to load; tests/containers and kubernetes show the effects."""
-    read = attributes_read_in(PACKAGE / f"systems/{kind}/config.py", PACKAGE / "plan/graph.py")
+    read = attributes_read_in(PACKAGE / f"systems/{kind}/config.py", PACKAGE / "running/plan/graph.py")
     assert set(keys_of(TABLES[kind])) <= read
 
 

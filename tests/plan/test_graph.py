@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.graph import Graph
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, parse_plan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.graph import Graph
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import Plan, parse_plan
 from swarmproof.targets.references import expand, references_in
 
 TARGETS = {"db": SimpleNamespace(references=lambda: {"port": "5", "url": "x://{port}"})}

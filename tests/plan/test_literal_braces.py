@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.graph import Graph
-from swarmproof.plan.routes import routes_of
-from swarmproof.plan.schema import Plan, parse_plan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.graph import Graph
+from swarmproof.running.plan.routes import routes_of
+from swarmproof.running.plan.schema import Plan, parse_plan
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.references import Fields, expand
 from tests.leftovers import swarmproof

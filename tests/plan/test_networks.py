@@ -5,15 +5,15 @@ from typing import Any
 
 import pytest
 
-from swarmproof.fleet._startup.launch import Launch
-from swarmproof.network.namespaces.availability import remedy
-from swarmproof.network.namespaces.entering import require_entered
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.networks import choose_network
-from swarmproof.plan.outside import local_ports, remote_hosts
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, built_in_plans, load_plan
-from swarmproof.runtime.errors import TargetError
+from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.networks import choose_network
+from swarmproof.running.plan.outside import local_ports, remote_hosts
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import Plan, built_in_plans, load_plan
+from swarmproof.targets.network.namespaces.availability import remedy
+from swarmproof.targets.network.namespaces.entering import require_entered
+from swarmproof.targets.runtime.errors import TargetError
 
 SHARED = {"kind": "command", "name": "db", "nodes": 3, "command": "db {host}:{port} {nodes}"}
 OTHERS = SHARED | {"command": "db {host}:{port} {others}"}

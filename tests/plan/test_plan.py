@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.schedule import FaultSpec
-from swarmproof.plan.errors import PlanError, line_of
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import CommandTable, RaftTable, built_in_plans, load_plan, parse_plan, plan_files
+from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.running.plan.errors import PlanError, line_of
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import CommandTable, RaftTable, built_in_plans, load_plan, parse_plan, plan_files
 
 PLAN = """\
 title = "Leader killed twice"

@@ -9,10 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof import PlanError, run_plan
-from swarmproof.plan._redacted import format_without_secrets, read_values, text_without_secrets
-from swarmproof.plan.schema import load_plan, parse_plan
-from swarmproof.plan.toml import format_plan
-from swarmproof.redaction import known, redact_data
+from swarmproof.core.redaction import known, redact_data
+from swarmproof.running.plan.redacted import format_without_secrets, read_values, text_without_secrets
+from swarmproof.running.plan.schema import load_plan, parse_plan
+from swarmproof.running.plan.toml import format_plan
 from tests.leftovers import swarmproof
 
 TARGET = '[[target]]\nkind = "command"\nname = "app"\n'

@@ -7,10 +7,10 @@ import tomllib
 
 import pytest
 
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import built_in_plans, load_plan, parse_plan
-from swarmproof.plan.toml import redact_plan_text
-from swarmproof.redaction import redact_data
+from swarmproof.core.redaction import redact_data
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import built_in_plans, load_plan, parse_plan
+from swarmproof.running.plan.toml import redact_plan_text
 
 LOAD = '[load]\nlocustfile = "envelope"\n'
 TARGET = LOAD + '[[target]]\nkind = "command"\n'

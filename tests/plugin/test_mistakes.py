@@ -8,10 +8,10 @@ import sys
 
 import pytest
 
+from swarmproof.core.registry import PluginError, Registry
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.records.workloads import SPECS
-from swarmproof.registry import PluginError, Registry
-from swarmproof.stores.systems import SYSTEMS
+from swarmproof.targets.stores.systems import SYSTEMS
 from tests.plugin.page import register, save
 from tests.processes import wait_until
 from tests.verdicts import assert_exit

@@ -91,7 +91,7 @@ def test_the_examples_import_only_from_the_plugins_module():
 def test_names_are_imported_on_first_use_and_none_imports_locust():
     program = """
 import sys, swarmproof.plugins
-assert "swarmproof.registry" not in sys.modules
+assert "swarmproof.core.registry" not in sys.modules
 from swarmproof.plugins import *
 assert not {"locust", "gevent"} & set(sys.modules)
 """

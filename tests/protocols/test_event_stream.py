@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.protocols._event_stream import MAX_EVENT_BYTES, Event, EventParser, check_response
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.event_stream import MAX_EVENT_BYTES, Event, EventParser, check_response
 
 BOM = b"\xef\xbb\xbf"
 TOKENS = [b"data", b"data:", b"data: ", b"event:", b"id:", b"id", b"retry:", b":", b" ", b"\r", b"\n", b"\r\n", b"\n\n"]

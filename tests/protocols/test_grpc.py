@@ -9,7 +9,8 @@ from hpack import Decoder
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.protocols._grpc import (
+from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.grpc import (
     TOO_LARGE,
     Code,
     Compressed,
@@ -20,7 +21,6 @@ from swarmproof.protocols._grpc import (
     status_in,
     timeout_field,
 )
-from swarmproof.protocols.errors import RemoteProtocolError
 
 LIMIT = 200
 CUTS = st.lists(st.integers(0, 600), max_size=12)

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.protocols._http2 import frames
-from swarmproof.protocols._http2.client import NOT_HTTP2, OPENING, STREAM_WINDOW_BYTES, ClientProtocol
-from swarmproof.protocols._http2.compression import TOO_LONG, Decoder, encode_field
-from swarmproof.protocols._http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
-from swarmproof.protocols._http2.stream import Http2Stream
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.http2 import frames
+from swarmproof.protocols.http2.client import NOT_HTTP2, OPENING, STREAM_WINDOW_BYTES, ClientProtocol
+from swarmproof.protocols.http2.compression import TOO_LONG, Decoder, encode_field
+from swarmproof.protocols.http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
+from swarmproof.protocols.http2.stream import Http2Stream
 
 seeded = settings(max_examples=60, deadline=None, derandomize=True)
 REQUEST = [(b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/"), (b":authority", b"a")]

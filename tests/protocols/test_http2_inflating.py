@@ -9,8 +9,8 @@ from hpack.huffman_table import decode_huffman
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.protocols._http2.compression import Decoder
-from swarmproof.protocols._http2.inflating import inflate
+from swarmproof.protocols.http2.compression import Decoder
+from swarmproof.protocols.http2.inflating import inflate
 
 encode = HuffmanEncoder(REQUEST_CODES, REQUEST_CODES_LENGTH).encode
 COMMON = bytes(byte for byte in range(32, 127) if byte != ord("\\"))

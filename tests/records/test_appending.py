@@ -9,23 +9,23 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet._distributed.record_transfer import Receiver, Shipper
-from swarmproof.fleet._startup.run_directory import mark
+from swarmproof.load.fleet.distributed.record_transfer import Receiver, Shipper
+from swarmproof.load.fleet.startup.run_directory import mark
 from swarmproof.protocols.host import Host
-from swarmproof.records._appending import Appender, stopped_in
-from swarmproof.records._damage import open_salvaged
-from swarmproof.records._observations import Observation, append_observation
-from swarmproof.records.breakers import BreakerLog
-from swarmproof.records.events import EventLog
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.latency import LatencyLog
-from swarmproof.records.leadership import Leader, append_leader
-from swarmproof.records.operations import OperationLog
-from swarmproof.records.progress import ProgressWriter, read_totals
-from swarmproof.records.resources import Sample, append_samples
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import OperationLog
+from swarmproof.records.histories.writers import Writer, record_writer
+from swarmproof.records.measurements.breakers import BreakerLog
+from swarmproof.records.measurements.latency import LatencyLog
+from swarmproof.records.measurements.violations import LATE, ViolationLog
+from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.leadership import Leader, append_leader
+from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.progress import ProgressWriter, read_totals
+from swarmproof.records.run.resources import Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import LATE, ViolationLog
-from swarmproof.records.writers import Writer, record_writer
+from swarmproof.records.storage.appending import Appender, stopped_in
+from swarmproof.records.storage.damage import open_salvaged
 
 
 @contextlib.contextmanager

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.records.breakers import BreakerLog, read_breakers
 from swarmproof.records.clock import read_clock
+from swarmproof.records.measurements.breakers import BreakerLog, read_breakers
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 
 

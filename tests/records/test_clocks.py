@@ -7,7 +7,7 @@ import pytest
 from swarmproof.judge.case import Case
 from swarmproof.records.clock import clock_name
 from swarmproof.records.clocks import ClockMeasurement, ClockOffset, error_ns, read_clocks, write_clocks
-from swarmproof.records.operations import OperationLog, read_operations
+from swarmproof.records.histories.operations import OperationLog, read_operations
 from swarmproof.records.run_directory import RunDirectory
 
 

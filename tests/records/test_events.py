@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.records.events import (
+from swarmproof.records.histories.events import (
     LIST_APPEND,
     MAGIC,
     QUEUE,
@@ -21,7 +21,7 @@ from swarmproof.records.events import (
     names_in,
     read_events,
 )
-from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.records.run_directory import RunDirectory
 
 STEPS = [["append", "k", 1], ["r", "k", None]]
@@ -29,7 +29,7 @@ STEPS = [["append", "k", 1], ["r", "k", None]]
 WRITER = """
 import signal, sys
 from pathlib import Path
-from swarmproof.records.events import EventLog
+from swarmproof.records.histories.events import EventLog
 log = EventLog(Path(sys.argv[1]), "w")
 log.complete(log.invoke(1, "queue", "send", "q", "a"), "ok")
 log.flush()

@@ -6,7 +6,7 @@ import os
 import msgpack
 import pytest
 
-from swarmproof.records.evidence import KINDS_KEPT, OTHERS, Evidence, Place, shortage_in
+from swarmproof.records.measurements.evidence import KINDS_KEPT, OTHERS, Evidence, Place, shortage_in
 
 
 def test_it_adds_up_over_processes_whose_clocks_differ() -> None:

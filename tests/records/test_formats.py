@@ -10,20 +10,20 @@ import pytest
 from swarmproof.judge import VALID, check_history, judge
 from swarmproof.judge.files import judge_file
 from swarmproof.protocols.host import Host
-from swarmproof.records._traffic import Traffic, read_traffic, write_traffic
-from swarmproof.records.events import EventLog
-from swarmproof.records.existing_clusters import KEEP, ExistingCluster, read_clusters, write_clusters
-from swarmproof.records.fault_logs import Excerpt, LogLine, read_excerpts, write_excerpts
-from swarmproof.records.jsonl import read_jsonl
-from swarmproof.records.ledgers import DECLARE, LEDGER, LedgerLog, Reading
-from swarmproof.records.operations import OK, HistoryError
-from swarmproof.records.resources import Reading as Usage
-from swarmproof.records.resources import ResourceReader, Sample, append_samples
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.jsonl import read_jsonl
+from swarmproof.records.histories.ledgers import DECLARE, LEDGER, LedgerLog, Reading
+from swarmproof.records.histories.operations import OK, HistoryError
+from swarmproof.records.histories.writers import Writer, record_writer, written_in
+from swarmproof.records.run.existing_clusters import KEEP, ExistingCluster, read_clusters, write_clusters
+from swarmproof.records.run.fault_logs import Excerpt, LogLine, read_excerpts, write_excerpts
+from swarmproof.records.run.resources import Reading as Usage
+from swarmproof.records.run.resources import ResourceReader, Sample, append_samples
+from swarmproof.records.run.traffic import Traffic, read_traffic, write_traffic
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.records.writers import Writer, record_writer, written_in
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
-from swarmproof.search.shrink.finding import read_finding
+from swarmproof.running.search.shrink.finding import read_finding
 from tests.judge.synthetic import simulate, write_run
 
 S = 1_000_000_000

@@ -12,9 +12,9 @@ from hdrh.log import HistogramLogReader
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.records.histogram import HIGHEST_US, Histogram, lowest_equivalent_us
-from swarmproof.records.hlog import new_hdr_histogram, tag_of, to_hdr, write_hlog
-from swarmproof.records.latency import RESPONSE, SERVICE, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, lowest_equivalent_us
+from swarmproof.records.measurements.hlog import new_hdr_histogram, tag_of, to_hdr, write_hlog
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyRecorder, LatencyStore
 
 S = 1_000_000_000
 US = 1_000

@@ -12,7 +12,7 @@ from hdrh.log import HistogramLogReader
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.records.histogram import (
+from swarmproof.records.measurements.histogram import (
     HIGHEST_US,
     GrowingHistogram,
     Histogram,
@@ -21,8 +21,8 @@ from swarmproof.records.histogram import (
     lowest_equivalent_us,
     merge,
 )
-from swarmproof.records.hlog import new_hdr_histogram, read_hlog, to_hdr, write_hlog
-from swarmproof.records.latency import (
+from swarmproof.records.measurements.hlog import new_hdr_histogram, read_hlog, to_hdr, write_hlog
+from swarmproof.records.measurements.latency import (
     CANCELLED,
     FAILED,
     OK,

@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from swarmproof.records import latency_pages
-from swarmproof.records.histogram import Histogram
-from swarmproof.records.latency import OK, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements import latency_pages
+from swarmproof.records.measurements.histogram import Histogram
+from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 
 NS = 1_000_000_000
 

@@ -8,7 +8,7 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 
 WRITER = """
 import pathlib, sys, time
-from swarmproof.records._run_info import RunInfo, update_run_info
+from swarmproof.records.run.run_info import RunInfo, update_run_info
 from swarmproof.records.run_directory import RunDirectory
 
 print(flush=True), sys.stdin.read()

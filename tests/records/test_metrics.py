@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.records import _metrics, latency_pages
-from swarmproof.records._distribution import Distribution
-from swarmproof.records._metric_store import MetricStore
-from swarmproof.records._metrics import GROUP, MAX_BUILT_IN_NAMES, MAX_METRICS, METRIC, TIME, MetricRecorder
+from swarmproof.records.measurements import latency_pages, metrics
+from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.records.measurements.metric_store import MetricStore
+from swarmproof.records.measurements.metrics import GROUP, MAX_BUILT_IN_NAMES, MAX_METRICS, METRIC, TIME, MetricRecorder
 
 NUMBERS = st.floats(1e-100, 1e100) | st.floats(-1e100, -1e-100) | st.integers(-20, 20).map(float)
 
@@ -45,7 +45,7 @@ def test_a_value_belongs_to_the_second_in_which_it_was_added(monkeypatch: pytest
     recorder = MetricRecorder()
     series = recorder.series("event gap GET /", TIME)
     for now_s, count, value_ns in ((10.99, 10_000, 2_000_000), (11.0, 3, 5_000_000), (14.5, 1, 7_000)):
-        monkeypatch.setattr(_metrics, "monotonic", lambda now_s=now_s: now_s)
+        monkeypatch.setattr(metrics, "monotonic", lambda now_s=now_s: now_s)
         for _ in range(count):
             series.add(value_ns)
     store = stored(recorder)
@@ -57,7 +57,7 @@ def test_a_value_belongs_to_the_second_in_which_it_was_added(monkeypatch: pytest
 def test_values_that_nobody_takes_are_bounded_and_not_lost(monkeypatch: pytest.MonkeyPatch) -> None:
     series = MetricRecorder().series("connect", TIME)
     for now_s in range(1, 101):
-        monkeypatch.setattr(_metrics, "monotonic", lambda now_s=now_s: now_s)
+        monkeypatch.setattr(metrics, "monotonic", lambda now_s=now_s: now_s)
         series.add(1000)
     taken = series.take()
     assert len(taken) < 20

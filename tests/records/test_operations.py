@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.records.operations import (
+from swarmproof.records.histories.operations import (
     FAIL,
     INFO,
     MAX_LINE_BYTES,
@@ -75,7 +75,7 @@ def test_an_unanswered_operation_is_info_without_a_return(tmp_path: Path) -> Non
 
 def test_an_operation_is_on_file_before_invoke_returns_even_if_the_process_is_killed(tmp_path: Path) -> None:
     script = (
-        "import sys; from pathlib import Path; from swarmproof.records.operations import OperationLog\n"
+        "import sys; from pathlib import Path; from swarmproof.records.histories.operations import OperationLog\n"
         "log = OperationLog(Path(sys.argv[1]), 'victim')\n"
         "for n in range(5): log.invoke(1, 'append', 'k', f'{n},')\n"
         "print('ready', flush=True); sys.stdin.read()"

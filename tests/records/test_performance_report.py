@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.records.performance_report import (
+from swarmproof.records.measurements.performance_report import (
     PerformanceReport,
     PerformanceReportError,
     Samples,

@@ -5,9 +5,16 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.faults import FaultRecord, append_fault, read_faults
-from swarmproof.records.progress import ProgressReader, ProgressWriter
+from swarmproof.records.measurements.violations import (
+    DUPLICATE,
+    EXAMPLES_PER_KIND,
+    PAYLOAD,
+    ViolationLog,
+    read_violations,
+)
 from swarmproof.records.recorder import Recorder
+from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
+from swarmproof.records.run.progress import ProgressReader, ProgressWriter
 from swarmproof.records.run_directory import (
     FAULTS_JSONL,
     PROGRESS_JSONL,
@@ -15,7 +22,6 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
     write_atomically,
 )
-from swarmproof.records.violations import DUPLICATE, EXAMPLES_PER_KIND, PAYLOAD, ViolationLog, read_violations
 
 
 def test_latest_points_at_the_newest_run(tmp_path: Path) -> None:

@@ -14,17 +14,17 @@ from hypothesis import strategies as st
 
 from swarmproof.judge import UNKNOWN, VALID, judge
 from swarmproof.judge.files import judge_file
-from swarmproof.plan.schema import PlanError, parse_plan
-from swarmproof.records._json_record import JsonRecord
-from swarmproof.records._load_info import LoadInfo
-from swarmproof.records._run_info import RunInfo, read_run_info, update_load_info, update_run_info
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.report.comparing import differences, identity
-from swarmproof.report.console import report_lines
+from swarmproof.records.storage.json_record import JsonRecord
+from swarmproof.report.comparison.comparing import differences, identity
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import export
+from swarmproof.report.pages.html import render_html
+from swarmproof.report.text.console import report_lines
+from swarmproof.running.plan.schema import PlanError, parse_plan
 from tests.judge.synthetic import simulate, write_run
 
 S = 1_000_000_000

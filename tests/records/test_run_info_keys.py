@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import swarmproof
-from swarmproof.records._load_info import LoadInfo
-from swarmproof.records._run_info import RunInfo
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.run_info import RunInfo
 
 #: The type itself, and the storage that redacts the file, which the type imports.
-MAY_NAME_KEYS = {"records/_run_info.py", "records/_load_info.py", "records/run_directory.py"}
+MAY_NAME_KEYS = {"records/run/run_info.py", "records/run/load_info.py", "records/run_directory.py"}
 #: Expressions that stand for run.json, or a part of it, as a dictionary.
 AS_DICTIONARY = re.compile(r"(.*\.facts(\(\))?|(case|contents|self)\.load|.*\binfo\b.*\.to_json\(\)|facts|load)")
 KEYS = {*RunInfo.__annotations__, *LoadInfo.__annotations__}
@@ -45,7 +45,7 @@ def test_only_the_type_names_the_keys() -> None:
     sources = {
         name: path.read_text()
         for name, path in files.items()
-        if not name.startswith(("plan/", "search/capacity/loads"))
+        if not name.startswith(("running/plan/", "running/search/capacity/loads"))
     }
     suspects = {name: text for name, text in sources.items() if re.search(r"facts|\bload\b|RUN_JSON|\binfo\b", text)}
     found = [

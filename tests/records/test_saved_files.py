@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.json_maps import JsonMaps
-from swarmproof.records.operations import HistoryError, read_jsonl
-from swarmproof.records.saved_files import opened_as_utf8
+from swarmproof.records.histories.operations import HistoryError, read_jsonl
+from swarmproof.records.storage.json_maps import JsonMaps
+from swarmproof.records.storage.saved_files import opened_as_utf8
 
 PUT = {"id": 1, "client": 0, "op": "put", "key": "k", "value": "é", "call": 1, "return": 2, "status": "ok"}
 GET = {"id": 2, "client": 0, "op": "get", "key": "k", "out": "é", "call": 3, "return": 4, "status": "ok"}

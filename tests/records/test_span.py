@@ -7,9 +7,9 @@ import msgpack
 import numpy as np
 import pytest
 
-from swarmproof.records.latency import CANCELLED, LatencyLog, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.latency import CANCELLED, LatencyLog, LatencyRecorder, LatencyStore
+from swarmproof.records.run.span import Span
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.records.span import Span
 
 MS = 1_000_000
 S = 1_000_000_000

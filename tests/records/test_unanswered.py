@@ -4,8 +4,8 @@ import numpy as np
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.records.histogram import Histogram, bucket_indices, lowest_equivalent_us
-from swarmproof.records.latency import FAILED, SERVICE, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.histogram import Histogram, bucket_indices, lowest_equivalent_us
+from swarmproof.records.measurements.latency import FAILED, SERVICE, LatencyRecorder, LatencyStore
 
 MS = 1_000_000
 S = 1_000_000_000

@@ -1,1 +1,1 @@
-"""Tests of swarmproof.redaction."""
+"""Tests of swarmproof.core.redaction."""

@@ -14,9 +14,9 @@ import msgpack
 import requests
 from typer.testing import CliRunner
 
-from swarmproof.cli import app
-from swarmproof.redaction.known import forget
-from swarmproof.runtime.ports import free_ports
+from swarmproof.commands.cli import app
+from swarmproof.core.redaction.known import forget
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.leftovers import swarmproof
 from tests.processes import ROOT, wait_until
 

@@ -6,12 +6,12 @@ from locust.stats import RequestStats
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.fleet._monitoring.metrics import RunCollector
-from swarmproof.fleet._recording.generator_health import Health
+from swarmproof.core.redaction import remember_secret
+from swarmproof.load.fleet.monitoring.metrics import RunCollector
+from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.protocols.websocket import WebSocketClient
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.offered import Offered
-from swarmproof.redaction import remember_secret
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.offered import Offered
 
 
 def test_metrics_hide_secrets_and_merge_the_series_that_differ_only_in_them():

@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmproof.core.redaction import redact, redact_bytes, redact_data, remember
+from swarmproof.core.redaction.known import forget
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.redaction import redact, redact_bytes, redact_data, remember
-from swarmproof.redaction.known import forget
 from swarmproof.report.contents import read_contents
 
 

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.api.errors import RunError
+from swarmproof.running.api.errors import RunError
 from tests.leftovers import swarmproof
 from tests.redaction.test_canaries import files_in, output_of
 

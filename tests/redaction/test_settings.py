@@ -12,9 +12,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.redaction import environment_for_children, redact, redact_bytes, redact_data, remember, remember_secret
-from swarmproof.redaction._logs import read_redacted
-from swarmproof.redaction.known import VARIABLE, forget, inherit
+from swarmproof.core.redaction import (
+    environment_for_children,
+    redact,
+    redact_bytes,
+    redact_data,
+    remember,
+    remember_secret,
+)
+from swarmproof.core.redaction.known import VARIABLE, forget, inherit
+from swarmproof.core.redaction.logs import read_redacted
 
 BODY = textwrap.wrap(base64.b64encode(random.Random(1).randbytes(1210)).decode(), 64)
 KEY = "\n".join(["-----BEGIN RSA PRIVATE KEY-----", *BODY, "-----END RSA PRIVATE KEY-----"])

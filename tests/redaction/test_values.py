@@ -8,7 +8,7 @@ import pytest
 from requests import Response
 from requests.cookies import cookiejar_from_dict
 
-from swarmproof.redaction import redact
+from swarmproof.core.redaction import redact
 from users.http.expect import wrong
 
 SECRET = "Made1upMade2upMade3up"

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from swarmproof.judge import judge
-from swarmproof.records import violations as kinds
+from swarmproof.records.measurements import violations as kinds
+from swarmproof.records.measurements.violations import ViolationLog
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import ViolationLog
 from tests.judge.synthetic import S, fault, simulate, write_run
 
 

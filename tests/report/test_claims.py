@@ -7,13 +7,13 @@ from xml.etree import ElementTree
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.leadership import Leader, append_leader
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
+from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
+from swarmproof.report.pages.html import render_html
 from tests.judge.build import append, get
 from tests.judge.synthetic import S, fault, write_run
 

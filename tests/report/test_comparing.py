@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.histogram import Histogram
-from swarmproof.records.latency import LatencyLog, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.histogram import Histogram
+from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparing import HONESTY, compare
+from swarmproof.report.comparison.comparing import HONESTY, compare
+from swarmproof.report.comparison.several_html import comparison_page, trend_page
+from swarmproof.report.comparison.several_text import comparison_lines, trend_lines
+from swarmproof.report.comparison.trend_of_runs import trend_of
+from swarmproof.report.comparison.variation import HIGHER, LOWER, TOO_FEW, WITHIN, difference, rank_z, stretches
 from swarmproof.report.contents import read_contents
-from swarmproof.report.several_html import comparison_page, trend_page
-from swarmproof.report.several_text import comparison_lines, trend_lines
-from swarmproof.report.trend_of_runs import trend_of
-from swarmproof.report.variation import HIGHER, LOWER, TOO_FEW, WITHIN, difference, rank_z, stretches
 
 S = 10**9
 

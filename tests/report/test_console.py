@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from swarmproof.records.breakers import BreakerLog
-from swarmproof.records.faults import FaultRecord
+from swarmproof.records.measurements.breakers import BreakerLog
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import print_report, render_report
 from swarmproof.report.numbers import count, duration

@@ -10,8 +10,8 @@ from rich.console import Console
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report import print_report, render_report
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
+from swarmproof.report.pages.html import render_html
 from tests.report import made
 
 REFUSED = "ConnectionRefusedError(111, 'Connection refused')"

@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 from locust.exception import CatchResponseError
 from locust.stats import StatsError
 
-from swarmproof.report.failures import (
+from swarmproof.report.text.terminal import printable
+from swarmproof.report.topics.failures import (
     KEPT_CHARS,
     KEPT_TEXTS,
     MOST_CHARS,
@@ -20,7 +21,6 @@ from swarmproof.report.failures import (
     failures_of,
     folded,
 )
-from swarmproof.report.terminal import printable
 
 
 def texts(*failures: Failure) -> dict[str, int]:

@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.records.latency import FAILED as BAD
-from swarmproof.records.latency import OK, LatencyRecorder, LatencyStore
+from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.measurements.latency import FAILED as BAD
+from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, GateError, exit_code, judge_changes, read_change
 from swarmproof.report.contents import Contents
-from swarmproof.report.gate import FAILED, KEPT, UNKNOWN, GateError, exit_code, judge_changes, read_change
 
 S = 10**9
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.report.generator import generator_lines
+from swarmproof.report.topics.generator import generator_lines
 from tests.report.snapshot import assert_snapshot
 
 HEALTHY = {"hub_lag_p99_s": 0.0031, "hub_lag_max_s": 0.0124, "generator_cpu_share": 0.45}

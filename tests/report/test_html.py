@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.outages.costs import write_outages
-from swarmproof.records.breakers import BreakerLog
-from swarmproof.records.latency import CANCELLED, LatencyLog, LatencyRecorder
-from swarmproof.records.leadership import Leader, append_leader
+from swarmproof.judge.outages.costs import write_outages
+from swarmproof.records.measurements.breakers import BreakerLog
+from swarmproof.records.measurements.latency import CANCELLED, LatencyLog, LatencyRecorder
+from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_html
-from swarmproof.report.console import report_lines
 from swarmproof.report.contents import read_contents
-from swarmproof.report.generator import arrivals_text, generator_lines
-from swarmproof.report.html import render_html, reproduction
-from swarmproof.report.page import element
+from swarmproof.report.pages.html import render_html, reproduction
+from swarmproof.report.pages.page import element
+from swarmproof.report.text.console import report_lines
+from swarmproof.report.topics.generator import arrivals_text, generator_lines
 from tests.report import made
 
 MAX_PAGE_BYTES = 6_000_000

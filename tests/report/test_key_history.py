@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from swarmproof.records.operations import Operation, OperationLog
+from swarmproof.records.histories.operations import Operation, OperationLog
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
-from swarmproof.report.key_history import key_history, zones_of
+from swarmproof.report.pages.key_history import key_history, zones_of
 
 S = 10**9
 

@@ -9,11 +9,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
 
-from swarmproof.records.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparing import compare
+from swarmproof.report.comparison.comparing import compare
+from swarmproof.report.comparison.gate import judge_changes, read_change
 from swarmproof.report.contents import Contents
-from swarmproof.report.gate import judge_changes, read_change
 from swarmproof.report.markdown import MOST_OPERATIONS, comparison_markdown, fenced, inline, run_markdown
 
 S = 10**9

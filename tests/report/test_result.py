@@ -11,15 +11,15 @@ from rich.console import Console
 from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import print_report, render_report, write_html
-from swarmproof.report.comparing import identity
+from swarmproof.report.comparison.comparing import identity
+from swarmproof.report.comparison.trend_of_runs import row_of
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import judge_and_report
-from swarmproof.report.printer import Printer
+from swarmproof.report.pages.html import render_html
 from swarmproof.report.result import result_of
-from swarmproof.report.trend_of_runs import row_of
+from swarmproof.report.text.printer import Printer
 from tests.report import made
 
 HEADLINES = ["VALID", "INVALID", "UNKNOWN", "HARNESS ERROR", "THRESHOLD MISSED"]

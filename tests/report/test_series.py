@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.latency import CANCELLED, OK, LatencyRecorder, LatencyStore
-from swarmproof.records.leadership import Leader, append_leader
+from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.series import (
+from swarmproof.report.pages.series import (
     arrivals,
     fault_bands,
     leader_ribbon,

@@ -6,17 +6,17 @@ from xml.etree import ElementTree
 
 import pytest
 
-from swarmproof.api.execution import _result
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Verdict, judge
 from swarmproof.judge.judging import write_verdict
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import Check
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparing import compare
+from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import check_path, write_reports
-from swarmproof.report.printer import Printer
+from swarmproof.report.text.printer import Printer
+from swarmproof.running.api.execution import _result
 from tests.judge.synthetic import S, simulate, write_run
 
 

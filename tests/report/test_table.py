@@ -1,7 +1,7 @@
 """The table of percentiles."""
 
-from swarmproof.records.latency import OK, LatencyRecorder, LatencyStore
-from swarmproof.report.table import cells
+from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
+from swarmproof.report.topics.table import cells
 
 
 def test_a_missing_response_time_differs_from_zero() -> None:

@@ -4,8 +4,8 @@ from xml.etree import ElementTree
 
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions.check import check
-from swarmproof.report.timeline import timeline
-from swarmproof.report.transaction_cycle import transaction_cycle
+from swarmproof.report.pages.timeline import timeline
+from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from tests.judge.transactions.agreement import judge_appends
 
 #: Each missed the other's write. What else they did proves nothing.

@@ -11,12 +11,12 @@ from urllib.request import urlopen
 import psutil
 import pytest
 
-from swarmproof.plan.toml import dump_toml
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.load_hosts import hosts_for_own
+from swarmproof.running.plan.toml import dump_toml
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.command.config import CommandTable
+from swarmproof.targets.runtime.errors import TargetError
 from tests.processes import wait_until
 
 SERVE = "python -m http.server -b {host} {port} -d {files}"

@@ -11,9 +11,9 @@ from locust import HttpUser, User
 
 import swarmproof as package
 from swarmproof import FramedUser, JsonRpcUser, MsgpackRpcUser, StoreUser, WebSocketClientUser, WebSocketMessagesUser
-from swarmproof.launcher.scenarios import scenario_names
-from swarmproof.new.plan import plan_text, url_for_classes
+from swarmproof.commands.new.plan import plan_text, url_for_classes
 from swarmproof.protocols.default_schemes import SCHEME_OF_CLASS, SCHEME_OF_SCENARIO
+from swarmproof.running.launcher.scenarios import scenario_names
 from tests.fleet.test_class_hosts import pointed, user
 from tests.leftovers import swarmproof
 

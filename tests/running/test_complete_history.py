@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.operations import INFO, OK, Operation, read_operations
+from swarmproof.records.histories.operations import INFO, OK, Operation, read_operations
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.leftovers import Command, await_nothing_left, processes_with
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.launcher.last_words import why_not_loaded
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.launcher.last_words import why_not_loaded
 from tests.leftovers import swarmproof
 from tests.processes import Process
 

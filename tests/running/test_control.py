@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory
-from swarmproof.runtime import control
-from swarmproof.runtime.control import ControlError, ControlServer, ask, find_run
+from swarmproof.targets.runtime import control
+from swarmproof.targets.runtime.control import ControlError, ControlServer, ask, find_run
 
 
 def answer(request: dict[str, Any]) -> dict[str, Any]:

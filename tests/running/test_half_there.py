@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof import cli
+from swarmproof.commands import cli
 from swarmproof.judge import judge
-from swarmproof.outages.costs import write_outages
-from swarmproof.records.leadership import Leader, append_leader
+from swarmproof.judge.outages.costs import write_outages
+from swarmproof.records.measurements.violations import LATE, ViolationLog
+from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import LATE, ViolationLog
 from swarmproof.report import write_html
 from tests.judge.synthetic import S, fault, simulate, write_run
 
@@ -59,7 +59,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Callable[..., tuple[int, str]]:
     """Calls the command line in this process; the exit code, and what it printed."""
-    monkeypatch.setattr("swarmproof.runtime.program.install_signal_handlers", lambda: None)
+    monkeypatch.setattr("swarmproof.targets.runtime.program.install_signal_handlers", lambda: None)
 
     def call(*arguments: object) -> tuple[int, str]:
         monkeypatch.setattr(sys, "argv", ["swarmproof", *map(str, arguments)])

@@ -25,7 +25,7 @@ def tell():
     with open("/proc/self/status") as status:
         print(*(line for line in status if line.startswith("VmHWM")), file=sys.stderr)
 
-from swarmproof.cli import main
+from swarmproof.commands.cli import main
 sys.argv[0] = "swarmproof"
 main()
 """

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from swarmproof.commands.run_arguments import read_arguments
-from swarmproof.launcher._inspection import inspect_locustfile
+from swarmproof.running.launcher.inspection import inspect_locustfile
 
 SCRIPT = """
 import os

@@ -3,9 +3,9 @@
 from pathlib import Path
 from typing import Any, cast
 
-from swarmproof.records.leadership import Leader, read_leaders
+from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.leadership import LeadershipLog
+from swarmproof.running.watch.leadership import LeadershipLog
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.leader_watch import Leadership
 

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from swarmproof.records.faults import FaultRecord
-from swarmproof.report.printer import Printer
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.report.text.printer import Printer
 from swarmproof.running.live import LiveProgress
 
 ESCAPES = re.compile(r"\x1b\[[?0-9;]*[A-Za-z]")
@@ -114,7 +114,7 @@ def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> 
         environment = {**os.environ, "TERM": "xterm-256color"}
         for name in ("COLUMNS", "LINES", "NO_COLOR", "CI"):
             environment.pop(name, None)
-        program = [sys.executable, "-m", "swarmproof.cli", "run", "envelope", "-u", "2", "-t", "4s"]
+        program = [sys.executable, "-m", "swarmproof.commands.cli", "run", "envelope", "-u", "2", "-t", "4s"]
         os.execve(program[0], [*program, "--fault", "pause envelope @1s for 500ms"], environment)
     fcntl.ioctl(screen, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 120, 0, 0))
     raw = bytearray()

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from swarmproof.launcher.locust_process import find_scenario
 from swarmproof.load import options
+from swarmproof.running.launcher.locust_process import find_scenario
 from swarmproof.running.load_hosts import MULTI_TARGET, _refuse_unrouted_host, hosts_for, hosts_for_own
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.runtime.errors import TargetError
 
 
 def target(kind: str, address: str) -> Any:

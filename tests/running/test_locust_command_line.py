@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet._startup.script_output import MARK, MAX_BYTES, ScriptOutput
-from swarmproof.records.latency import LatencyStore
+from swarmproof.load.fleet.startup.script_output import MARK, MAX_BYTES, ScriptOutput
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents
 from tests.leftovers import swarmproof

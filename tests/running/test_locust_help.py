@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.locust_adapter.locust_help import asks_for_help
+from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from tests.processes import ROOT
 
 LOCUST = str(Path(sys.executable).with_name("locust"))

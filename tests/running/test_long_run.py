@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.exit_codes import EXIT_INTERRUPTED, EXIT_TERMINATED, EXIT_UNKNOWN
-from swarmproof.records.hlog import read_hlog
+from swarmproof.core.exit_codes import EXIT_INTERRUPTED, EXIT_TERMINATED, EXIT_UNKNOWN
+from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.run_directory import LATENCY_HLOG, VERDICT_JSON, RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.leftovers import MARK, await_nothing_left, swarmproof
 from tests.processes import Process, wait_until
 
@@ -52,7 +52,7 @@ from swarmproof.records import step_progress
 step_progress.STALL_S, step_progress.SHOW_EVERY_S = 4, 0.5
 """
 SLOW_HISTOGRAMS = """
-from swarmproof.records import latency
+from swarmproof.records.measurements import latency
 
 def slowly(path, read=latency._deltas_with_share):
     pathlib.Path("reading").touch()
@@ -65,7 +65,7 @@ latency._deltas_with_share = slowly
 """
 ENDLESS_EXPORT = """
 import pathlib
-from swarmproof.records import hlog
+from swarmproof.records.measurements import hlog
 
 def endless(store):
     pathlib.Path("exporting").touch()
@@ -78,12 +78,12 @@ hlog._lines = endless
 #: The run is past its time limit as soon as the slow work has begun.
 OVERDUE = """
 import threading, time
-from swarmproof.running import _session
+from swarmproof.running import session
 
 def expire():
     while not os.path.exists("runs/latest/nodes/.step.json"):
         time.sleep(0.05)
-    _session.OVERTIME_SHARE = -1000
+    session.OVERTIME_SHARE = -1000
 
 threading.Thread(target=expire, daemon=True).start()
 """
@@ -224,7 +224,7 @@ def test_a_second_signal_does_not_wait(start, tmp_path, *, command, first, secon
 #: The worker acts as a remote one, ends with 40 MiB to send, and reaches the master through a relay of 3 MB/s.
 BACKLOG = """
 import gevent, socket
-from swarmproof.fleet._processes import worker
+from swarmproof.load.fleet.processes import worker
 from swarmproof.records import step_progress
 from swarmproof.records.recorder import recorder
 

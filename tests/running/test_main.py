@@ -25,7 +25,7 @@ def test_on_windows_it_is_one_sentence() -> None:
     assert done.stderr.count("\n") == 1
 
 
-@pytest.mark.parametrize("module", ["swarmproof", "swarmproof.cli"])
+@pytest.mark.parametrize("module", ["swarmproof", "swarmproof.commands.cli"])
 def test_it_starts_as_a_module(module: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", module, "plans"], cwd=ROOT, capture_output=True, text=True, check=False

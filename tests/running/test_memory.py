@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof import cli
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.memory import OUT_OF_MEMORY, is_out_of_memory, join, start_or_run
-from swarmproof.runtime.process import State
+from swarmproof.commands import cli
 from swarmproof.systems.command.target import CommandTarget
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, is_out_of_memory, join, start_or_run
+from swarmproof.targets.runtime.process import State
 from tests.faults.conftest import Harness, guard, harness, run, sleeper  # noqa: F401  (fixtures)
 from tests.processes import ROOT, wait_until
 
@@ -40,7 +40,7 @@ def no_thread(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
 
 def test_a_command_without_memory_ends_with_one_sentence(tmp_path: Path) -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "swarmproof.cli", "run", "envelope", "-t", "1s"],
+        [sys.executable, "-m", "swarmproof.commands.cli", "run", "envelope", "-t", "1s"],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (ENOUGH_FOR_PYTHON, ENOUGH_FOR_PYTHON)),
@@ -59,7 +59,7 @@ def test_a_fault_of_our_own_does_not_look_like_an_invalid_server(
         raise KeyError("a bug")
 
     monkeypatch.setattr(cli, "app", broken)
-    monkeypatch.setattr("swarmproof.runtime.program.install_signal_handlers", lambda: None)
+    monkeypatch.setattr("swarmproof.targets.runtime.program.install_signal_handlers", lambda: None)
     with pytest.raises(SystemExit) as ended:
         cli.main()
     assert ended.value.code == 3

@@ -4,10 +4,10 @@ import resource
 
 import pytest
 
-from swarmproof.faults.schedule import build_schedule
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import Plan, load_plan
-from swarmproof.plan.warnings import warnings
+from swarmproof.faults.scheduling.schedule import build_schedule
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import Plan, load_plan
+from swarmproof.running.plan.warnings import warnings
 
 
 def warnings_of(name: str, **given: object) -> list[str]:

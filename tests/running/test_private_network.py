@@ -16,9 +16,9 @@ import psutil
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.network.namespaces.relay import MAX_SENDERS
-from swarmproof.plan.toml import dump_toml
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.running.plan.toml import dump_toml
+from swarmproof.targets.network.namespaces.relay import MAX_SENDERS
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 from tests.components import require_clocks, require_disks, require_namespaces, require_rabbitmq
 from tests.processes import Process, wait_until
 from tests.running.fetching_server import exchange

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.operations import read_operations
+from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON
 from tests.end_to_end.test_own_store import SMALL_USER, latest
 from tests.leftovers import swarmproof

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from swarmproof.records.histories.writers import Written
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import Written
-from swarmproof.running import _read_job
-from swarmproof.running.read_back import describe
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import ChildProcess
+from swarmproof.running.reads import read_job
+from swarmproof.running.reads.read_back import describe
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import ChildProcess
 
 
 class Fleet:
@@ -38,7 +38,7 @@ def read(tmp_path: Path) -> Iterator[Read]:
 
         def read(program: str) -> tuple[dict[str, Any], list[str]]:
             fleet: Any = Fleet(guard, program)
-            (found,) = _read_job.read_stores(fleet, run, [Written(None, {"keys": ["a", "b"]})])
+            (found,) = read_job.read_stores(fleet, run, [Written(None, {"keys": ["a", "b"]})])
             return found, describe(found)
 
         yield read
@@ -56,7 +56,7 @@ def test_what_it_found_is_printed(read: Read) -> None:
 
 
 def test_one_that_hangs_is_stopped(read: Read, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_read_job, "ENDED_WITHIN_S", 0.3)
+    monkeypatch.setattr(read_job, "ENDED_WITHIN_S", 0.3)
     facts, said = read("import time; time.sleep(1000)")
     assert facts == {"keys": 2, "nodes": {}, "problem": "it made no progress for 0.3 s and was stopped"}
     assert said[0] == f"no final read: {facts['problem']}"
@@ -64,7 +64,7 @@ def test_one_that_hangs_is_stopped(read: Read, monkeypatch: pytest.MonkeyPatch) 
 
 @pytest.mark.extended
 def test_one_that_makes_progress_outlasts_the_limit(read: Read, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_read_job, "ENDED_WITHIN_S", 4)
+    monkeypatch.setattr(read_job, "ENDED_WITHIN_S", 4)
     facts, _ = read("""
 import pathlib, sys, time
 from swarmproof.records import run_directory, step_progress, steps

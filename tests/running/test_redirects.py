@@ -11,9 +11,9 @@ from contextlib import ExitStack, nullcontext
 import psutil
 import pytest
 
-from swarmproof.runtime._redirect_trial import why_unavailable
-from swarmproof.runtime._redirects import Redirect
-from swarmproof.runtime.guard import SCRIPT_PYTHON, Guard
+from swarmproof.targets.runtime.guard import SCRIPT_PYTHON, Guard
+from swarmproof.targets.runtime.sockets.redirect_trial import why_unavailable
+from swarmproof.targets.runtime.sockets.redirects import Redirect
 from tests.processes import wait_until
 
 pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="needs seccomp")
@@ -123,7 +123,7 @@ def test_the_address_chooses_among_redirects_of_one_port(ports):
 def test_a_process_without_privileges_is_redirected(ports):
     made = ports()
     script = f"""
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.runtime.guard import Guard
 with Guard() as guard:
     guard._redirects.append({tuple(made.guard._redirects[0])!r})
     raise SystemExit(guard.spawn(["bash", "-c", "echo > /dev/tcp/127.0.0.1/{made.port}"], output=2).wait(30))

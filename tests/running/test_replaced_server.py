@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from swarmproof.api.execution import for_host, open_plan
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides
-from swarmproof.plan.schema import plan_files
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.performance_report import read_report
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.performance_report import read_report
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.search.variants import BasePlan
+from swarmproof.running.api.execution import for_host, open_plan
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides
+from swarmproof.running.plan.schema import plan_files
+from swarmproof.running.search.variants import BasePlan
 from tests.leftovers import swarmproof
 from tests.processes import ServerProcess
 

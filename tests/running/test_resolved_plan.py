@@ -8,21 +8,22 @@ from pathlib import Path
 import pytest
 
 from swarmproof import PlanError, run_plan
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import parse_plan
-from swarmproof.running._resolved import ResolvedPlan
-from swarmproof.search.explore.candidates import candidates_of
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.running.resolved import ResolvedPlan
+from swarmproof.running.search.explore.candidates import candidates_of
 from tests.leftovers import swarmproof
 
 COUNTING = """
 import runpy, sys
-from swarmproof.faults import _needs, schedule
-from swarmproof.plan import aims, graph, networks
+from swarmproof.faults import needs
+from swarmproof.faults.scheduling import schedule
+from swarmproof.running.plan import aims, graph, networks
 
 COUNTED = {
     graph.Graph.__init__.__code__: "graph",
     aims.Aims.__init__.__code__: "aims",
-    _needs.resolve_fault.__code__: "fault",
+    needs.resolve_fault.__code__: "fault",
     networks.choose_network.__code__: "network",
     schedule.build_schedule.__code__: "schedule",
 }

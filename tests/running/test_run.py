@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.probe import PROBE_KEY
-from swarmproof.plan.schema import plan_files
-from swarmproof.records.faults import read_faults
-from swarmproof.records.operations import read_operations
-from swarmproof.records.progress import ProgressReader
+from swarmproof.faults.scheduling.probe import PROBE_KEY
+from swarmproof.records.histories.operations import read_operations
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.running.plan.schema import plan_files
 from tests.leftovers import Command, await_nothing_left, processes_with, swarmproof
 from tests.processes import wait_until
 from tests.recovery import LONG, end_after_recovery

@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from swarmproof.plan.schema import parse_plan
+from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.run_facts import facts_at_start
-from swarmproof.stores.advice import LOST_WRITE, Advice
 from swarmproof.targets.base import Member, Target
+from swarmproof.targets.stores.advice import LOST_WRITE, Advice
 
 PLAN = """
 claims = "no lost writes"

@@ -11,14 +11,21 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.records.resources import MAX_POINTS, RESOURCES_JSONL, Reading, ResourceReader, Sample, append_samples
+from swarmproof.records.run.resources import (
+    MAX_POINTS,
+    RESOURCES_JSONL,
+    Reading,
+    ResourceReader,
+    Sample,
+    append_samples,
+)
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import render_html
-from swarmproof.running.log_index import EDGE_LINES, MAX_LINE_CHARS, LogIndex
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.node import Usage
-from swarmproof.runtime.process import ChildProcess
+from swarmproof.report.pages.html import render_html
+from swarmproof.running.watch.log_index import EDGE_LINES, MAX_LINE_CHARS, LogIndex
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import Usage
+from swarmproof.targets.runtime.process import ChildProcess
 from tests.processes import wait_until
 
 SECOND = 1_000_000_000

@@ -4,11 +4,11 @@ import signal
 
 import pytest
 
-from swarmproof.records._service_kinds import EXIT, UNHEALTHY_AT_END
-from swarmproof.running._service_watch import ServiceWatch
-from swarmproof.runtime.guard import Guard
+from swarmproof.records.run.service_kinds import EXIT, UNHEALTHY_AT_END
+from swarmproof.running.watch.service_watch import ServiceWatch
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context
+from swarmproof.targets.runtime.guard import Guard
 from tests.processes import wait_until
 
 

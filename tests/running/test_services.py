@@ -9,9 +9,9 @@ import pytest
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.process import State
 from swarmproof.systems.command.config import CommandTable
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.process import State
 
 SERVE = "echo up; while :; do sleep 0.05; done"
 

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory
-from swarmproof.runtime import _unix_sockets
-from swarmproof.runtime.control import ControlError, ControlServer, ask
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.programs import ServerPrograms
+from swarmproof.targets.runtime.control import ControlError, ControlServer, ask
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.programs import ServerPrograms
+from swarmproof.targets.runtime.sockets import unix_sockets
 from tests.leftovers import await_nothing_left
 from tests.processes import ROOT, Process, wait_until
 
@@ -129,7 +129,7 @@ def test_a_database_keeps_its_data_where_it_can_create_its_socket(
         programs = ServerPrograms(guard, tmp_path, None, {})
         assert programs.folder_for_data(tmp_path, "galera") == tmp_path
         monkeypatch.setattr(socket.socket, "bind", refuse)
-        assert _unix_sockets.refuses_sockets(tmp_path)
+        assert unix_sockets.refuses_sockets(tmp_path)
         elsewhere = programs.folder_for_data(tmp_path, "galera")
         assert not elsewhere.is_relative_to(tmp_path)
     assert not elsewhere.exists()

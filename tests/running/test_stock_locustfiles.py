@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.fleet._startup.plan_options import why_unrecognized
-from swarmproof.launcher.last_words import last_words
-from swarmproof.records.latency import LatencyStore
+from swarmproof.load.fleet.startup.plan_options import why_unrecognized
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON, RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.running.launcher.last_words import last_words
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.leftovers import swarmproof
 from tests.processes import Process
 

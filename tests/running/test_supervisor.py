@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.run_directory import CONTROL_SOCKET
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 from tests.leftovers import Command, await_nothing_left, processes_with, swarmproof
 from tests.processes import wait_until
 
@@ -184,7 +184,7 @@ def test_links_can_be_cut_on_command_and_die_with_the_supervisor(up: Up, tmp_pat
         lambda: any(row["role"] == "leader" and name != victim for name, row in status(tmp_path).items()),
         "another leader",
     )
-    proxies = [line for line in processes_with(command.mark) if "swarmproof.network.proxy" in line]
+    proxies = [line for line in processes_with(command.mark) if "swarmproof.targets.network.proxy" in line]
     assert len(proxies) == 1
     command.signal(signal.SIGKILL)
     command.wait()
@@ -195,7 +195,7 @@ def test_links_can_be_cut_on_command_and_die_with_the_supervisor(up: Up, tmp_pat
 
 def test_links_end_with_a_signal_and_a_proxy_that_dies_is_reported(up: Up, tmp_path: Path) -> None:
     command = up("--links", "envelope")
-    (proxy,) = [line for line in processes_with(command.mark) if "swarmproof.network.proxy" in line]
+    (proxy,) = [line for line in processes_with(command.mark) if "swarmproof.targets.network.proxy" in line]
     os.kill(int(proxy.split()[0]), signal.SIGKILL)
     assert "links died: it was killed by SIGKILL" in command.read_until("died")
     command.signal(signal.SIGINT)

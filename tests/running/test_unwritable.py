@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records import run_directory
-from swarmproof.records.operations import OperationLog
+from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, VERDICT_JSON, RunDirectory
 from swarmproof.report.outcome import check_path, judge_and_report
-from swarmproof.report.printer import Printer
+from swarmproof.report.text.printer import Printer
 from tests.processes import ROOT
 
 FULL = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -83,7 +83,7 @@ def test_a_lie_is_told_though_the_report_has_no_room(tmp_path: Path) -> None:
     )
     most_bytes = 1_000_000  # of one file: report.html holds a library of charts
     done = subprocess.run(
-        [sys.executable, "-m", "swarmproof.cli", "run", str(plan)],
+        [sys.executable, "-m", "swarmproof.commands.cli", "run", str(plan)],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT), "SWARMPROOF_ZOO": "1"},
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (most_bytes, most_bytes)),

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.plan.schema import plan_files
+from swarmproof.running.plan.schema import plan_files
 from tests.leftovers import Command
 from tests.processes import ROOT
 from tests.recovery import LONG, end_after_recovery

@@ -14,9 +14,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from swarmproof.plan.schema import plan_files
-from swarmproof.zoo.catalogue import CATALOGUE
-from swarmproof.zoo.run import SWITCH
+from swarmproof.commands.zoo.catalogue import CATALOGUE
+from swarmproof.commands.zoo.run import SWITCH
+from swarmproof.running.plan.schema import plan_files
 from tests.processes import ROOT
 
 ZOO = [name for name, one in CATALOGUE.items() if one.scenario.faults and one.verdict == "invalid"]

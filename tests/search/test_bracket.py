@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.search.capacity.bracket import Bracket
+from swarmproof.running.search.capacity.bracket import Bracket
 
 CAPACITIES = st.floats(1, 200_000)
 

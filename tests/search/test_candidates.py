@@ -7,16 +7,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.api.result import Outage
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.plan.overrides import Overrides
-from swarmproof.plan.schema import load_plan, parse_plan
-from swarmproof.search.explore import candidates
-from swarmproof.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
-from swarmproof.search.explore.recipes import ranked_recipes
-from swarmproof.search.explore.timing import Timing, recovered_only_after
-from swarmproof.search.trial import Trial
-from swarmproof.search.variants import BasePlan
+from swarmproof.running.api.result import Outage
+from swarmproof.running.plan.overrides import Overrides
+from swarmproof.running.plan.schema import load_plan, parse_plan
+from swarmproof.running.search.explore import candidates
+from swarmproof.running.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
+from swarmproof.running.search.explore.recipes import ranked_recipes
+from swarmproof.running.search.explore.timing import Timing, recovered_only_after
+from swarmproof.running.search.trial import Trial
+from swarmproof.running.search.variants import BasePlan
 from tests.components import require_namespaces
 from tests.processes import ROOT
 

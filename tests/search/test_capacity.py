@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.capacity import LOCUSTFILE, SERVER
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.browser import chromium, too_faint
 from tests.leftovers import swarmproof
 from tests.processes import Process

@@ -14,7 +14,7 @@ from tests.leftovers import MARK, await_nothing_left, swarmproof
 from tests.processes import ROOT, wait_until
 from tests.search.orders import code_of, command, write_plan
 
-_IN_A_TERMINAL = "import os; os.login_tty(os.dup(0)); from swarmproof.cli import main; main()"
+_IN_A_TERMINAL = "import os; os.login_tty(os.dup(0)); from swarmproof.commands.cli import main; main()"
 
 
 def close_the_terminal(folder, sign, *words):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.plan.schema import load_plan
+from swarmproof.running.plan.schema import load_plan
 from tests.leftovers import Command, await_nothing_left, swarmproof
 from tests.processes import wait_until
 from tests.search.orders import SECRET, code_of, command, files_with_the_secret, truly_lost, write_plan

@@ -4,7 +4,7 @@ from math import comb
 
 import pytest
 
-from swarmproof.search.intervals import confidence_interval
+from swarmproof.running.search.intervals import confidence_interval
 
 
 @pytest.mark.parametrize(

@@ -2,11 +2,11 @@
 
 import pytest
 
-from swarmproof.judge.checks.limits import read_limit
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.search.capacity.goal import Goal
-from swarmproof.search.capacity.loads import Stage
-from swarmproof.search.capacity.overload import _judge
+from swarmproof.judge.checks.performance.limits import read_limit
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.capacity.loads import Stage
+from swarmproof.running.search.capacity.overload import _judge
 
 START_S, RATE, OVERLOAD_S, WATCHED_S = 1000, 50, 4, 16
 STAGES = [Stage(2 * RATE, OVERLOAD_S), Stage(RATE, WATCHED_S)]

@@ -9,13 +9,13 @@ import pytest
 from pydantic import TypeAdapter
 
 from swarmproof import PlanError, run_plan
-from swarmproof.api.result import CheckResult
-from swarmproof.plan.schema import load_plan
 from swarmproof.records.run_directory import RunDirectoryError
-from swarmproof.runtime.ending import Terminated
-from swarmproof.search.series import OutOfTime, Settings
-from swarmproof.search.shrink.finding import read_finding
-from swarmproof.search.shrink.results import shrink_run
+from swarmproof.running.api.result import CheckResult
+from swarmproof.running.plan.schema import load_plan
+from swarmproof.running.search.series import OutOfTime, Settings
+from swarmproof.running.search.shrink.finding import read_finding
+from swarmproof.running.search.shrink.results import shrink_run
+from swarmproof.targets.runtime.ending import Terminated
 from tests.ground_truth.damage.runs import list_files
 from tests.leftovers import swarmproof
 from tests.search.orders import SECRET, command, files_with_the_secret, truly_lost, write_plan
@@ -118,7 +118,7 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
         )
 
     verdict = json.loads((folder / "original/verdict.json").read_text())
-    monkeypatch.setattr("swarmproof.search.series.run_in_child", run)
+    monkeypatch.setattr("swarmproof.running.search.series.run_in_child", run)
     assert shrink_run(folder / "original", None, tmp_path / "bug.toml", Settings(tmp_path, quiet=True)) != 0
     result = json.loads(next(tmp_path.glob("*/summary.json")).read_text())
     written = result["plan_file"] and len(load_plan(result["plan_file"])[1].fault)

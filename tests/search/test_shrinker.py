@@ -7,11 +7,11 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.api.result import CheckResult
-from swarmproof.faults.schedule import parse_fault
-from swarmproof.search.shrink.cases import Case, Reductions
-from swarmproof.search.shrink.shrinker import Shrinker
-from swarmproof.search.violations import violations_of
+from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.running.api.result import CheckResult
+from swarmproof.running.search.shrink.cases import Case, Reductions
+from swarmproof.running.search.shrink.shrinker import Shrinker
+from swarmproof.running.search.violations import violations_of
 
 KINDS = ("kill follower", "pause follower", "partition leader", "kill leader", "pause leader", "partition follower")
 LONG = Case(tuple(parse_fault(f"{what} @{10 + 20 * place}s for 8s") for place, what in enumerate(KINDS)), 40, 150)

@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.api.result import CheckResult
+from swarmproof.core.redaction import remember_secret
 from swarmproof.judge.verdict import _NOTHING_CLAIMED
-from swarmproof.redaction import remember_secret
-from swarmproof.search.disk_limit import DiskLimit
-from swarmproof.search.repeat import summary_of
-from swarmproof.search.summary import write_summary
-from swarmproof.search.trial import Trial, worst_of
+from swarmproof.running.api.result import CheckResult
+from swarmproof.running.search.disk_limit import DiskLimit
+from swarmproof.running.search.repeat import summary_of
+from swarmproof.running.search.summary import write_summary
+from swarmproof.running.search.trial import Trial, worst_of
 from tests.browser import chromium, too_faint
 
 VERDICTS = {0: "valid", 1: "invalid", 2: "unknown", 3: "unknown", 4: "valid"}

@@ -7,13 +7,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof import PlanError
-from swarmproof.api.execution import open_plan
-from swarmproof.faults.schedule import parse_fault
-from swarmproof.plan.fault_table import FaultTable
-from swarmproof.plan.overrides import Overrides
-from swarmproof.plan.schema import plan_files
-from swarmproof.plan.toml import format_plan
-from swarmproof.search.variants import BasePlan, table_of
+from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.running.api.execution import open_plan
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.overrides import Overrides
+from swarmproof.running.plan.schema import plan_files
+from swarmproof.running.plan.toml import format_plan
+from swarmproof.running.search.variants import BasePlan, table_of
 
 TEXT = st.text(st.characters(codec="utf-8"), max_size=8)
 TABLE = st.dictionaries(TEXT, st.integers(-9, 9) | st.booleans() | TEXT | st.lists(TEXT, max_size=2), max_size=3)

@@ -4,10 +4,10 @@ import random
 
 import pytest
 
-from swarmproof.judge.checks.limits import read_limit
-from swarmproof.records.latency import FAILED, OK, UNKNOWN, LatencyRecorder, LatencyStore
-from swarmproof.search.capacity.goal import Goal
-from swarmproof.search.capacity.window import BACKLOG, SHORTFALL, Window
+from swarmproof.judge.checks.performance.limits import read_limit
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyRecorder, LatencyStore
+from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.capacity.window import BACKLOG, SHORTFALL, Window
 
 START_S, LENGTH_S = 1000, 6
 GENEROUS = Goal((read_limit("p99", "< 5s"),))

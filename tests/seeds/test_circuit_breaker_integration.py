@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.records.breakers import read_breakers
+from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
 from tests.processes import ROOT, Process, ServerProcess, wait_until

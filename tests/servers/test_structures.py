@@ -12,8 +12,8 @@ from swarmproof.protocols.frames import encode_frame
 from swarmproof.protocols.structures import MessageDecoder, Request, decode_reply, encode_request
 from swarmproof.servers import structures_state
 from swarmproof.servers.structures_state import Refused, Structures
-from swarmproof.stores.store import Node, NotDone
 from swarmproof.systems.reference.structures import StructuresStore
+from swarmproof.targets.stores.store import Node, NotDone
 from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import RawClient
 

@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from swarmproof.stores.address import parse_store_host
-from swarmproof.stores.asyncio_store import LoneAsyncioStore, is_asyncio
-from swarmproof.stores.housekeeping import Housekeeper
-from swarmproof.stores.schemes import store_class
-from swarmproof.stores.url_check import check_url
+from swarmproof.targets.stores.address import parse_store_host
+from swarmproof.targets.stores.asyncio_store import LoneAsyncioStore, is_asyncio
+from swarmproof.targets.stores.housekeeping import Housekeeper
+from swarmproof.targets.stores.schemes import store_class
+from swarmproof.targets.stores.url_check import check_url
 
 MARK, OTHER_MARK = "0123abcd", "4567cdef"
 

@@ -16,10 +16,10 @@ from typing import Any
 import psycopg
 import pymysql
 
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.address import parse_store_host
-from swarmproof.stores.housekeeping import listens
-from swarmproof.stores.schemes import store_class
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.address import parse_store_host
+from swarmproof.targets.stores.housekeeping import listens
+from swarmproof.targets.stores.schemes import store_class
 from tests.certificates import make_certificates
 from tests.processes import wait_until
 

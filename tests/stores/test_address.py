@@ -7,10 +7,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.protocols.host import BadHost, Host
-from swarmproof.stores.address import HIDDEN, Login, parse_store_host, without_password
-from swarmproof.stores.schemes import store_class
-from swarmproof.stores.tls import Tls
-from swarmproof.stores.url_check import check_url
+from swarmproof.targets.stores.address import HIDDEN, Login, parse_store_host, without_password
+from swarmproof.targets.stores.schemes import store_class
+from swarmproof.targets.stores.tls import Tls
+from swarmproof.targets.stores.url_check import check_url
 
 
 @pytest.mark.parametrize(

@@ -4,8 +4,9 @@ import pytest
 
 from swarmproof.judge import findings
 from swarmproof.judge.counterexamples import losses, store_terms
-from swarmproof.stores import advice
-from swarmproof.stores.advice import (
+from swarmproof.systems.mysql.galera import _EACH_COMMIT
+from swarmproof.targets.stores import advice
+from swarmproof.targets.stores.advice import (
     LOST_UPDATE,
     LOST_WRITE,
     NOT_STORED,
@@ -16,7 +17,6 @@ from swarmproof.stores.advice import (
     Advice,
     open_advice,
 )
-from swarmproof.systems.mysql.galera import _EACH_COMMIT
 
 PAGE = "https://store.example/docs/replication.html"
 QUORUM = {LOST_WRITE: Advice("standby_names = 'ANY 1 ({nodes})'", PAGE, in_force_with=("standby_names", "wait"))}

@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.protocols.host import BadHost
-from swarmproof.stores.housekeeping import Housekeeper
+from swarmproof.targets.stores.housekeeping import Housekeeper
 
 
 @pytest.mark.parametrize(

@@ -9,11 +9,11 @@ from typing import Any, NamedTuple
 import gevent
 import pytest
 
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.address import parse_store_host
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper
 from swarmproof.systems.etcd import store as etcd_store
 from swarmproof.systems.etcd.store import EtcdError, Gateway
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.address import parse_store_host
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from swarmproof.users.kv.raft import RaftKvUser
 from tests.certificates import Certificates, make_certificates
 from tests.components import require

@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from swarmproof.records.existing_clusters import read_clusters
+from swarmproof.records.run.existing_clusters import read_clusters
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.stores.accounts import NotCommitted
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper
+from swarmproof.targets.stores.accounts import NotCommitted
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from tests.components import require_galera
 from tests.processes import wait_until
 from tests.stores.sql_servers import WITHIN_S, Servers, connected, has_ipv6, mysql, run_store

@@ -15,15 +15,15 @@ from urllib.request import urlopen
 import pytest
 
 from swarmproof.commands.clean import clean
-from swarmproof.launcher.locust_process import find_scenario
 from swarmproof.protocols.host import BadHost
-from swarmproof.records.existing_clusters import read_clusters
-from swarmproof.records.operations import read_operations
+from swarmproof.records.histories.operations import read_operations
+from swarmproof.records.run.existing_clusters import read_clusters
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Unreachable, listens
-from swarmproof.stores.run_notes import EXPIRES_AFTER_S, RunNote
+from swarmproof.running.launcher.locust_process import find_scenario
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Unreachable, listens
+from swarmproof.targets.stores.run_notes import EXPIRES_AFTER_S, RunNote
 from tests.components import require_postgres
 from tests.processes import wait_until
 from tests.stores.sql_servers import WITHIN_S, Servers, connected, has_ipv6, psql, run_store
@@ -206,7 +206,7 @@ def test_a_table_that_the_owner_provides_is_not_dropped(pair: Pair) -> None:
 
 
 def test_unusable_clusters_are_refused(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("swarmproof.stores.housekeeping.FIND_LEADER_WITHIN_S", 0)
+    monkeypatch.setattr("swarmproof.targets.stores.housekeeping.FIND_LEADER_WITHIN_S", 0)
     closed = f"127.0.0.1:{free_ports(1)[0]}"
     with pytest.raises(Unreachable):
         Housekeeper.at(f"postgres://{closed}", MARK).preflight()

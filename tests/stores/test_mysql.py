@@ -16,15 +16,15 @@ from hypothesis import strategies as st
 
 from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FOUND, NOT_LEADER, OK, PUT, UNKNOWN
 from swarmproof.protocols.kv import KvRequest as Ask
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.accounts import ACCOUNTS, BALANCE
-from swarmproof.stores.answering import answer
-from swarmproof.stores.store import Node, NotDone
 from swarmproof.systems.mysql.galera import GaleraTarget
 from swarmproof.systems.mysql.galera_node import GaleraMember
 from swarmproof.systems.mysql.store import TABLE, MySqlStore, TableTaken
 from swarmproof.systems.mysql.transactions import LOCKED, READ_WRITE
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.accounts import ACCOUNTS, BALANCE
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.store import Node, NotDone
 from tests.components import require_galera
 
 pytestmark = pytest.mark.stores

@@ -21,14 +21,14 @@ from swarmproof.protocols.kv import (
     UNKNOWN,
     KvRequest,
 )
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.answering import answer
-from swarmproof.stores.asyncio_store import LoneAsyncioStore
-from swarmproof.stores.store import Node
 from swarmproof.systems.nats.store import NatsStore
 from swarmproof.systems.nats.target import NatsTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.asyncio_store import LoneAsyncioStore
+from swarmproof.targets.stores.store import Node
 from tests.components import require_nats
 from tests.processes import wait_until
 

@@ -13,11 +13,11 @@ import nats
 import pytest
 from nats.js.errors import APIError
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper, listens
 from swarmproof.systems.nats.target import NatsTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, listens
 from tests.certificates import Certificates, make_certificates
 from tests.components import require_nats
 from tests.leftovers import swarmproof

@@ -12,13 +12,13 @@ from hypothesis import strategies as st
 
 from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FOUND, NOT_LEADER, OK, PUT, UNKNOWN
 from swarmproof.protocols.kv import KvRequest as Ask
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.answering import answer
-from swarmproof.stores.store import Node, NotDone
 from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.store import TABLE, PostgresStore, TableTaken
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.store import Node, NotDone
 from tests.components import require_postgres
 from tests.processes import wait_until
 
@@ -261,7 +261,7 @@ PATCHED = """
 from gevent import monkey; monkey.patch_all()
 import sys, gevent
 from swarmproof.systems.postgres.store import PostgresStore
-from swarmproof.stores.store import Node, NotDone
+from swarmproof.targets.stores.store import Node, NotDone
 
 def sleep():
     store = PostgresStore()

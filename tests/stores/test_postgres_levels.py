@@ -8,9 +8,9 @@ import pytest
 
 from swarmproof.judge import INVALID, VALID, judge
 from swarmproof.judge.verdict import Check
-from swarmproof.records.events import BANK, LIST_APPEND, TRANSACTION, EventLog
+from swarmproof.records.histories.events import BANK, LIST_APPEND, TRANSACTION, EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.stores.store import NotDone
+from swarmproof.targets.stores.store import NotDone
 from tests.stores.test_postgres import Connect, connect, server  # noqa: F401
 from tests.users.store.small_steps import asked, read_back
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.store import Node
 from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
 from swarmproof.systems.rabbitmq.target import RabbitMqTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.store import Node
 from tests.components import require_rabbitmq
 from tests.processes import wait_until
 

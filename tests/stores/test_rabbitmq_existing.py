@@ -10,12 +10,12 @@ from typing import Any
 import amqp
 import pytest
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper
 from swarmproof.systems.rabbitmq.node import queues_at
 from swarmproof.systems.rabbitmq.target import PLUGINS, RabbitMqTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from tests.certificates import make_certificates
 from tests.components import require_rabbitmq
 from tests.processes import wait_until

@@ -20,13 +20,13 @@ from swarmproof.protocols.kv import (
     UNKNOWN,
     KvRequest,
 )
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.answering import answer
-from swarmproof.stores.store import Node
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import RedisTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.store import Node
 from tests.components import require
 from tests.processes import wait_until
 

@@ -15,10 +15,10 @@ from socketserver import BaseRequestHandler, ThreadingTCPServer
 import pytest
 
 from swarmproof.protocols.kv import ERROR, OK, PUT, KvRequest
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.answering import answer
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper
 from swarmproof.systems.redis import safety
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from tests.processes import wait_until
 from tests.stores.test_redis_urls import MARK, OWNERS, Site, _contents, site
 

@@ -12,14 +12,14 @@ import redis
 from redis.crc import key_slot
 
 from swarmproof.protocols.kv import ERROR, NOT_LEADER, OK, PUT, KvRequest
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.address import parse_store_host
-from swarmproof.stores.answering import answer
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper
-from swarmproof.stores.schemes import store_class
 from swarmproof.systems.redis import safety as redis_safety
 from swarmproof.systems.redis import shards as redis_shards
 from swarmproof.systems.redis.sentinels import NoSentinel
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.address import parse_store_host
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
+from swarmproof.targets.stores.schemes import store_class
 from tests.certificates import Certificates, make_certificates
 from tests.components import require
 from tests.processes import wait_until

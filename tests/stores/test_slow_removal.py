@@ -6,8 +6,8 @@ from contextlib import nullcontext
 import pytest
 
 from swarmproof.records.steps import advance
-from swarmproof.stores import housekeeping
-from swarmproof.stores.store import Node, Store
+from swarmproof.targets.stores import housekeeping
+from swarmproof.targets.stores.store import Node, Store
 
 
 @pytest.mark.extended

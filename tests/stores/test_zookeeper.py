@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FOUND, OK, PUT, UNKNOWN, KvRequest
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.answering import answer
-from swarmproof.stores.store import Node
 from swarmproof.systems.zookeeper.store import ZooKeeperStore
 from swarmproof.systems.zookeeper.target import ZooKeeperTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
 from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.answering import answer
+from swarmproof.targets.stores.store import Node
 from tests.components import require_zookeeper
 
 pytestmark = pytest.mark.stores
@@ -136,7 +136,7 @@ def test_a_refused_setting_is_one_sentence(settings: dict[str, str | int], reaso
 A_USER_WHO_IS_ENDED = """
 from gevent import monkey; monkey.patch_all()
 import gevent, socket
-from swarmproof.stores.store import Node
+from swarmproof.targets.stores.store import Node
 from swarmproof.systems.zookeeper.store import ZooKeeperStore
 
 silent = socket.create_server(("127.0.0.1", 0))

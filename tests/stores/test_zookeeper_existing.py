@@ -11,12 +11,12 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.security import make_acl, make_digest_acl
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper, listens
 from swarmproof.systems.zookeeper.store import DELETE_BATCH
 from swarmproof.systems.zookeeper.target import JAVA, JAVA_OPTIONS, LIBRARY, LOGGER, MAIN, ZooKeeperTarget
 from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, listens
 from tests.certificates import Certificates, make_certificates
 from tests.components import require_zookeeper
 from tests.processes import wait_until

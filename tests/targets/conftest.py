@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.guard import Guard
 from swarmproof.targets.base import Context
+from swarmproof.targets.runtime.guard import Guard
 
 
 @pytest.fixture

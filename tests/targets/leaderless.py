@@ -5,9 +5,9 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from swarmproof.stores.store import Node, Store
-from swarmproof.stores.systems import Scheme, System
 from swarmproof.targets.simple_cluster import NodeLayout, SimpleCluster
+from swarmproof.targets.stores.store import Node, Store
+from swarmproof.targets.stores.systems import Scheme, System
 
 SYSTEM = System(f"{__name__}:Flat", schemes=(Scheme("flat", f"{__name__}:FlatStore"),))
 SERVER = """

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from swarmproof.faults.selection import choose
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import parse_plan
-from swarmproof.plan.toml import dump_toml
-from swarmproof.records.existing_clusters import read_clusters
-from swarmproof.records.faults import read_faults
+from swarmproof.records.run.existing_clusters import read_clusters
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.runtime.errors import NoSuchTarget, TargetError
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.running.plan.toml import dump_toml
 from swarmproof.systems.command.config import CommandTable
+from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError
 from tests.components import require_namespaces
 from tests.processes import wait_until
 from tests.running.test_applications import RUN, supervisor
@@ -27,7 +27,7 @@ CLUSTER = {"nodes": 3, "command": [*NODE, "{host}", "{port}"], "init": "touch jo
 LOCUSTFILE = """
 import socket
 from swarmproof import StoreUser
-from swarmproof.stores.store import Standing
+from swarmproof.targets.stores.store import Standing
 
 class Lines(StoreUser):
     def on_start(self):

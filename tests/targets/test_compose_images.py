@@ -2,9 +2,10 @@
 
 import pytest
 
-from swarmproof.plan.schema import parse_plan
-from swarmproof.systems.compose import _selection, config
-from swarmproof.systems.compose.isolation import isolate
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.systems.compose import config
+from swarmproof.systems.compose.files import selection
+from swarmproof.systems.compose.files.isolation import isolate
 
 SOURCE = {"dockerfile_inline": "FROM scratch"}
 
@@ -26,7 +27,7 @@ def test_the_source_is_built_or_the_run_warns(monkeypatch, tmp_path, *, keys, we
     services = {"web": {"image": "shop/web", "build": SOURCE, **web}, "other": other or {"image": "other"}}
     monkeypatch.setattr(config, "read_model", lambda *_: {"name": "shop", "services": services})
     monkeypatch.setattr(config, "read_real_models", lambda *_: [{}])
-    monkeypatch.setattr(_selection, "engine_has_image", lambda _: True)
+    monkeypatch.setattr(selection, "engine_has_image", lambda _: True)
     table = parse_plan(f'[load]\nlocustfile = "u.py"\n[[target]]\nkind = "compose"\n{keys}', "plan", tmp_path).target[0]
     copy = isolate(table.definition, "run", {}, {"web": {}, "other": {}})["services"]["web"]
     assert ("build" in copy, copy["image"]) == (is_built, "run-0" if is_built else "shop/web")

@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.redaction.known import forget, redact
 from swarmproof.faults.selection import Service, resolve
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import load_plan, parse_plan
-from swarmproof.redaction.known import forget, redact
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import load_plan, parse_plan
 from swarmproof.systems.compose import config
-from swarmproof.systems.compose._routing import routes_of
-from swarmproof.systems.compose.definition import Definition
 from swarmproof.systems.compose.engine import EngineError, find_engine
-from swarmproof.systems.compose.isolation import isolate
+from swarmproof.systems.compose.files.definition import Definition
+from swarmproof.systems.compose.files.isolation import isolate
+from swarmproof.systems.compose.files.mounts import archive
 from swarmproof.systems.compose.logs import copy_redacted
-from swarmproof.systems.compose.mounts import archive
+from swarmproof.systems.compose.routing import routes_of
 from swarmproof.targets.references import Fields, expand
 
 

@@ -3,10 +3,10 @@
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.events import EventLog
-from swarmproof.records.ledgers import LedgerLog
-from swarmproof.systems.compose.definition import Definition
-from swarmproof.systems.compose.isolation import split_folders
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.ledgers import LedgerLog
+from swarmproof.systems.compose.files.definition import Definition
+from swarmproof.systems.compose.files.isolation import split_folders
 from tests.judge.synthetic import write_run
 from tests.targets.test_compose_isolation import bind, model
 

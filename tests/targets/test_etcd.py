@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import check_history
-from swarmproof.plan.schema import parse_plan
-from swarmproof.plan.warnings import warnings
 from swarmproof.protocols.etcd import EtcdCodec
 from swarmproof.protocols.kv import APPEND, GET, OK, PUT, KvReply, KvRequest
-from swarmproof.records.operations import Operation
-from swarmproof.runtime.errors import TargetNotStarted
+from swarmproof.records.histories.operations import Operation
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.running.plan.warnings import warnings
 from swarmproof.systems.etcd.target import EtcdTarget, fixed_for_pauses, installed, reason_against
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import write_somewhere
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from tests.components import require
 
 DEADLINE_S = 30.0

@@ -10,18 +10,18 @@ from pathlib import Path
 import psutil
 import pytest
 
-from swarmproof.faults.cuts import silencing
-from swarmproof.network.links import PEERS, LinkControl
+from swarmproof.faults.kinds.cuts import silencing
 from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.store import Node
 from swarmproof.systems.mysql import galera_programs
 from swarmproof.systems.mysql.galera import GaleraTarget
 from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import find_mariadb
 from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.network.links import PEERS, LinkControl
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.store import Node
 from tests.components import require_galera
 from tests.leftovers import Command
 from tests.processes import wait_until

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.tree import ProcessTree
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.tree import ProcessTree
 from tests.jobs import also_as_root
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import ROOT, Process, wait_until
@@ -23,7 +23,7 @@ from tests.processes import ROOT, Process, wait_until
 SUPERVISOR = """
 import os, signal, sys, time
 from pathlib import Path
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.runtime.guard import Guard
 guard = Guard()
 directory = Path(sys.argv[1])
 guard.protect(directory)
@@ -153,7 +153,7 @@ def test_a_released_program_is_not_killed(guard: Guard) -> None:
 
 
 def test_a_child_whose_parent_is_gone_before_the_launcher_looks_does_not_start(tmp_path: Path) -> None:
-    launcher = ROOT / "swarmproof" / "runtime" / "launcher.py"
+    launcher = ROOT / "swarmproof/targets/runtime/launcher.py"
     stranger = str(os.getppid())
     marker = tmp_path / "started"
     done = subprocess.run([sys.executable, str(launcher), stranger, "touch", str(marker)], check=False)
@@ -170,7 +170,7 @@ def test_a_closed_guard_starts_nothing(guard: Guard) -> None:
 def test_a_guard_that_is_closed_while_somebody_starts_a_program_leaves_nobody_waiting(
     guard: Guard, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("swarmproof.runtime.guard.account_for", lambda user: guard.close())
+    monkeypatch.setattr("swarmproof.targets.runtime.guard.account_for", lambda user: guard.close())
     refused = threading.Event()
 
     def spawn() -> None:

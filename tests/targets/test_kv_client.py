@@ -8,8 +8,8 @@ import pytest
 
 from swarmproof.protocols.envelope import EnvelopeCodec, MsgType
 from swarmproof.protocols.kv import GET, NOT_LEADER, OK, PUT, KvReply, KvRequest, encode_reply
-from swarmproof.runtime.ports import free_ports
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable, Written, write_somewhere
+from swarmproof.targets.runtime.sockets.ports import free_ports
 
 Answer = Callable[[socket.socket, int], None]
 READ = KvRequest(GET, "k")

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.network.links import LinkControl, LinkPlan, link_name
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.ports import free_ports, is_free
 from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.network.links import LinkControl, LinkPlan, link_name
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 from tests.faults.proxy.conftest import EchoServer, receive
 from tests.processes import CONDITION_DEADLINE_S, wait_until
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.kv import APPEND, GET, OK, PUT, KvRequest
-from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.systems.nats.target import NatsTarget, configuration, find_nats
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from tests.components import require_nats
 
 # A server waits up to 9 s before it asks to lead.

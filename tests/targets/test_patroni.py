@@ -5,10 +5,10 @@ from collections.abc import Iterator
 import pytest
 
 from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
-from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.systems.patroni.target import PatroniTarget
 from swarmproof.systems.postgres.programs import find_postgres
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from tests.components import require, require_postgres
 
 DEADLINE_S = 60.0

@@ -6,8 +6,8 @@ import sys
 
 import psutil
 
-from swarmproof.runtime import ports
-from swarmproof.runtime.ports import free_ports, is_free
+from swarmproof.targets.runtime.sockets import ports
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 
 
 def test_ports_are_different_free_and_below_the_ephemeral_range() -> None:
@@ -47,7 +47,7 @@ def test_a_kernel_with_an_unusual_range_chooses_by_itself(monkeypatch: object, t
 
 def test_a_claimed_port_is_refused_to_other_processes_before_anything_listens() -> None:
     (port,) = free_ports(1)
-    ask = [sys.executable, "-c", f"from swarmproof.runtime.ports import _claim; print(_claim({port}))"]
+    ask = [sys.executable, "-c", f"from swarmproof.targets.runtime.sockets.ports import _claim; print(_claim({port}))"]
     assert subprocess.check_output(ask, text=True) == "True\n"
     assert ports._claim(port)  # the claim has ended with that process
     assert ports._claim(port)
@@ -70,7 +70,7 @@ def test_a_child_that_inherits_the_probe_does_not_occupy_the_port(monkeypatch) -
 def test_another_process_does_not_get_a_port_on_which_nothing_listens_yet() -> None:
     (port,) = free_ports(1)
     script = (
-        "import random; from swarmproof.runtime.ports import free_ports\n"
+        "import random; from swarmproof.targets.runtime.sockets.ports import free_ports\n"
         f"choices, usual = [{port}], random.SystemRandom.randrange\n"
         "random.SystemRandom.randrange = lambda *bounds: choices.pop() if choices else usual(*bounds)\n"
         "print(*free_ports(1), len(choices))"

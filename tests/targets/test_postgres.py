@@ -11,8 +11,6 @@ import psutil
 import pytest
 
 from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.guard import Guard
 from swarmproof.systems.postgres import cluster as postgres_cluster
 from swarmproof.systems.postgres import programs as postgres_programs
 from swarmproof.systems.postgres.failover import RECEIVED, Failover
@@ -20,6 +18,8 @@ from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.programs import Programs, find_postgres
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_postgres
 from tests.leftovers import Command
 from tests.processes import wait_until

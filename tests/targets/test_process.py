@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import ChildProcess, State
+from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import ChildProcess, State
 from tests.processes import wait_until
 
 MakeChild = Callable[..., ChildProcess]

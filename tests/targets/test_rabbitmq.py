@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.ports import is_free
 from swarmproof.systems.rabbitmq.target import RabbitMqTarget, configuration, find_rabbitmq
 from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.sockets.ports import is_free
 from tests.components import require_rabbitmq
 from tests.processes import wait_until
 

@@ -10,13 +10,13 @@ import pytest
 
 from swarmproof.protocols.kv import APPEND, CAS, GET, NOT_FOUND, OK, PUT, STATUS, KvRequest
 from swarmproof.running.building import build_targets, table_for
-from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
-from swarmproof.runtime.ports import is_free
-from swarmproof.runtime.process import State
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.kv_client import KvConnection, write_somewhere
+from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.process import State
+from swarmproof.targets.runtime.sockets.ports import is_free
 from tests.processes import wait_until
 
 DEADLINE_S = 30.0

@@ -11,12 +11,12 @@ import pytest
 from swarmproof.protocols.kv import APPEND, GET, NOT_LEADER, OK, PUT, KvRequest
 from swarmproof.running.building import build_targets, table_for
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.stores.store import Node
 from swarmproof.systems.redis.sentinel_target import SentinelTarget
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import RedisTarget, find_redis
 from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.stores.store import Node
 from tests.components import require
 from tests.processes import wait_until
 

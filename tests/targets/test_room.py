@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.guard import Guard
 from swarmproof.servers import envelope, websocket_load, websocket_serving
 from swarmproof.servers.f00d import __main__ as f00d
 from swarmproof.servers.raft import options
@@ -12,6 +11,7 @@ from swarmproof.servers.websocket_tools import service
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.systems.reference.target import MOST_OF_ONE_ADDRESS, SCHEMES, ServerTarget
 from swarmproof.targets.base import FITS_ANYWHERE, LARGE_ROOM, Surroundings, room_for
+from swarmproof.targets.runtime.guard import Guard
 
 DEFAULTS = [
     *(envelope.MAX_CLIENTS, websocket_load.MAX_CLIENTS, websocket_serving.MAX_CLIENTS, f00d.MAX_CLIENTS),

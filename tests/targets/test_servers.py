@@ -10,13 +10,13 @@ import pytest
 
 from swarmproof.protocols.host import parse_host
 from swarmproof.running.services import start_all, stop_all
-from swarmproof.runtime.errors import NoSuchTarget, TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.ports import free_ports, is_free
-from swarmproof.runtime.process import State
 from swarmproof.systems.command.readiness import HttpReady, LogReady, TcpReady, parse_ready
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.reference.target import SCHEMES, ServerTarget
 from swarmproof.targets.base import Surroundings, Target, accepts, member_named
+from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.process import State
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 
 LISTENER = """import socket, time
 server = socket.create_server(("127.0.0.1", {port}))

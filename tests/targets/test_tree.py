@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import ChildProcess, State
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import ChildProcess, State
 from tests.components import require, require_postgres
 from tests.leftovers import MARK, await_nothing_left, processes_with
 from tests.processes import Process, wait_until
@@ -143,7 +143,7 @@ def test_nothing_is_left_when_a_keeper_is_killed(which: int, family: ChildProces
 
 SUPERVISOR = """
 import sys, time
-from swarmproof.runtime.guard import Guard
+from swarmproof.targets.runtime.guard import Guard
 Guard().spawn([sys.executable, "-c", sys.argv[1], sys.argv[2]], output=open("/dev/null", "wb"))
 print("ready", flush=True)
 time.sleep(300)
@@ -224,7 +224,7 @@ def test_without_keepers_the_process_group_is_signalled(
     guard: Guard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     require("ps")
-    monkeypatch.setattr("swarmproof.runtime.guard.HAS_KEEPERS", False)  # as where there are no subreapers
+    monkeypatch.setattr("swarmproof.targets.runtime.guard.HAS_KEEPERS", False)  # as where there are no subreapers
     pid_file = tmp_path / "pid"
     process = ChildProcess(
         "group", ["sh", "-c", f"sleep 300 & echo $! > {pid_file}; wait"], directory=tmp_path, guard=guard

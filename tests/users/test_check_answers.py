@@ -7,7 +7,7 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.records.violations import PAYLOAD
+from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.http import expect
 from tests.load.in_process import in_process
 from tests.users import test_websocket_messages as messages

@@ -13,7 +13,7 @@ import pytest
 from locust.env import Environment
 
 from swarmproof.load.engine.state import Request
-from swarmproof.records.performance_report import MAX_SAMPLES
+from swarmproof.records.measurements.performance_report import MAX_SAMPLES
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.metrics import samples
 from swarmproof.users.f00d.user import AnyAckSession, F00DUser
@@ -104,7 +104,7 @@ import gevent
 from locust import events
 from locust.env import Environment
 from locust.runners import MasterRunner
-from swarmproof.records.performance_report import Samples
+from swarmproof.records.measurements.performance_report import Samples
 from users import f00d_report
 
 class Master(MasterRunner):

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from gevent.server import StreamServer
 
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 from swarmproof.users.framed import FramedUser, Reply
 from tests.dishonest.tcp import MisbehavingServer, Peer
 from tests.load.in_process import in_process

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON
 from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import run_locust

@@ -9,11 +9,11 @@ import pytest
 from websockets.sync.server import Server
 
 from swarmproof import WebSocketMessagesUser
-from swarmproof.records.evidence import Evidence
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.evidence import Evidence
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.recorder import recorder
-from swarmproof.records.roles import Role
-from swarmproof.records.violations import PAYLOAD
 from tests.documents import ticker_server
 from tests.documents.ticker_server import TRADES
 from tests.load.in_process import in_process

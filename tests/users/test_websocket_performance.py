@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from websockets.sync.server import ServerConnection
 
-from swarmproof.records.violations import PAYLOAD, SHAPE
+from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.performance import Counts, WebSocketPerformanceUser, read_counts
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from websockets.sync.server import ServerConnection
 
-from swarmproof.records.violations import PAYLOAD
+from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.websocket.security import OTHER_REASON, WebSocketSecurityUser, refusal_in
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust

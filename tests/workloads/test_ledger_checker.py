@@ -8,25 +8,25 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.api.execution import _result
 from swarmproof.judge import judge
 from swarmproof.judge.case import Case
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import verdict_of
-from swarmproof.records.events import EventLog
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.leadership import Leader
-from swarmproof.records.ledgers import PARTIAL, STOPPED, LedgerLog, Reading
-from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.ledgers import PARTIAL, STOPPED, LedgerLog, Reading
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.histories.writers import written_in
+from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.records.writers import written_in
-from swarmproof.report.comparing import compare
+from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.contents import read_contents
-from swarmproof.report.html import render_html
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
-from swarmproof.workloads.ledger.evidence import MAX_MARKS, MAX_REFS
+from swarmproof.report.pages.html import render_html
+from swarmproof.running.api.execution import _result
+from swarmproof.workloads.ledger.checking.evidence import MAX_MARKS, MAX_REFS
 
 
 class Shop:

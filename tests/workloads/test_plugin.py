@@ -10,9 +10,10 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Check, judge, judge_file
 from swarmproof.judge.exports import write_export
-from swarmproof.records import history, workloads
-from swarmproof.records.events import EventLog
-from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records import workloads
+from swarmproof.records.histories import history
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run_directory import RunDirectory
 from tests.leftovers import swarmproof
 from tests.plugin.package.notebook_plugin.checker import NotesChecker

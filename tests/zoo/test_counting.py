@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
+from swarmproof.commands.zoo.catalogue import CATALOGUE
+from swarmproof.commands.zoo.healthy import Tally, count
+from swarmproof.commands.zoo.run import Outcome, Row, count_bug, count_twin, line_of
+from swarmproof.commands.zoo.table import markdown
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
-from swarmproof.zoo.catalogue import CATALOGUE
-from swarmproof.zoo.healthy import Tally, count
-from swarmproof.zoo.run import Outcome, Row, count_bug, count_twin, line_of
-from swarmproof.zoo.table import markdown
 
 
 def outcome(verdict: str, directory: Path = Path(), **checks: str) -> Outcome:

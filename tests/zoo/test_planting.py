@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
+from swarmproof.commands.zoo.catalogue import CATALOGUE
 from swarmproof.servers.bugs import envelope, f00d, raft, structures, websocket_rpc
-from swarmproof.zoo.catalogue import CATALOGUE
 from tests.processes import ROOT, ServerProcess
 
 BUGS_OF = {

@@ -31,8 +31,8 @@ from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Codec, Envelope,
 from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT, LAYOUT_FLAGS
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.frames import MAX_FRAME_BYTES
-from swarmproof.records.violations import PAYLOAD, TIMESTAMP, TYPE
-from swarmproof.records.violations import VERSION as WRONG_VERSION
+from swarmproof.records.measurements.violations import PAYLOAD, TIMESTAMP, TYPE
+from swarmproof.records.measurements.violations import VERSION as WRONG_VERSION
 from swarmproof.users.envelope.engine import EnvelopeEngineConnection
 from swarmproof.users.envelope.layout import layout_of
 from swarmproof.users.envelope.session import EnvelopeSession, NarrowIdSession, error_text

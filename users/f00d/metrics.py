@@ -15,7 +15,7 @@ from typing import Final
 from prometheus_client import CollectorRegistry, Counter, Histogram, Metric
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.performance_report import Samples
+from swarmproof.records.measurements.performance_report import Samples
 
 CONNECTION_FAILED: Final = "connection_failed"
 TIMEOUT: Final = "timeout"

@@ -19,17 +19,17 @@ from locust.runners import WORKER_REPORT_INTERVAL, MasterRunner, WorkerRunner
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 
-from swarmproof._web_guard.origins import guarded
 from swarmproof.load import options
-from swarmproof.own_options import is_planned
-from swarmproof.records.performance_report import (
+from swarmproof.load.own_options import is_planned
+from swarmproof.load.web_guard.origins import guarded
+from swarmproof.records.measurements.performance_report import (
     RUN_REPORT_JSON,
     Samples,
     console_block,
     performance_report,
     write_report,
 )
-from swarmproof.runtime.lost_output import write_or_drop
+from swarmproof.targets.runtime.lost_output import write_or_drop
 from swarmproof.users.f00d import metrics as f00d_metrics
 from swarmproof.users.f00d.user import F00DUser
 

@@ -34,7 +34,7 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.f00d import PACKET_TAILS, RAW_ACK, TOGGLE, FramedAckDecoder, RawAckDecoder, packet_heads
-from swarmproof.records.violations import ACK
+from swarmproof.records.measurements.violations import ACK
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetrics, samples
 

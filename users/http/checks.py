@@ -5,16 +5,16 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.load.recording.failures import CheckFailed, RequestFailure
+from swarmproof.records.measurements.violations import PAYLOAD, STATUS
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import PAYLOAD, STATUS
 from swarmproof.users.http import expect as expectations
 from swarmproof.users.http.caches import HINT, Sighting, may_be_cached
 from swarmproof.users.http.expect import Wrong
 from swarmproof.users.http.failures import BadStatus
 from swarmproof.users.http.ids import owner, stranger
-from swarmproof.users.http.reader import Answer, example
+from swarmproof.users.http.messages.reader import Answer, example
 from swarmproof.users.http.recording import HttpRecording
-from swarmproof.users.http.round_trips import Trip
+from swarmproof.users.http.transport.round_trips import Trip
 
 # Statuses by which a server says that it will not do it now: no answer that could be wrong.
 REFUSALS: Final = frozenset({429, 500, 502, 503, 504})

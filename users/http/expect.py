@@ -15,7 +15,7 @@ from types import FunctionType
 from typing import Any, Final
 
 from swarmproof.load.recording.expectations import Wrong, ask, field, wrong_fields
-from swarmproof.records.violations import PAYLOAD, STATUS
+from swarmproof.records.measurements.violations import PAYLOAD, STATUS
 
 __all__ = ["Wrong", "check_form", "field", "names_status", "wrong"]
 

@@ -15,15 +15,15 @@ from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http.checks import judge
-from swarmproof.users.http.connecting import Terms
 from swarmproof.users.http.cookies import Cookies
-from swarmproof.users.http.decoding import decode
-from swarmproof.users.http.encoder import NO_BODY, Encoder, basic_auth, body_of, with_params
 from swarmproof.users.http.expect import check_form
-from swarmproof.users.http.reader import Answer, HttpReader
+from swarmproof.users.http.messages.decoding import decode
+from swarmproof.users.http.messages.encoder import NO_BODY, Encoder, basic_auth, body_of, with_params
+from swarmproof.users.http.messages.reader import Answer, HttpReader
 from swarmproof.users.http.recording import HttpRecording, recording_of
 from swarmproof.users.http.response import Response
-from swarmproof.users.http.round_trips import Trip
+from swarmproof.users.http.transport.connecting import Terms
+from swarmproof.users.http.transport.round_trips import Trip
 
 
 class FixedRequest:

@@ -17,7 +17,7 @@ from typing import Final
 from zlib import crc32
 
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
-from swarmproof.records.violations import CROSSED, DUPLICATE
+from swarmproof.records.measurements.violations import CROSSED, DUPLICATE
 
 HEADERS: Final = ("X-Request-Id", "traceparent")
 # Ids of the scripts' own, of requests that were sent last.

@@ -6,13 +6,13 @@ from typing import Any
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
+from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.recording.requests import _EPOCH_OFFSET_S, Recording
-from swarmproof.locust_adapter.listeners import prepend_listener
-from swarmproof.records._metrics import TIME
-from swarmproof.records.latency import FAILED, OK
+from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
-from swarmproof.users.http.connecting import _add_time
+from swarmproof.users.http.transport.connecting import _add_time
 
 
 def epoch_s(monotonic_ns: int) -> float:

@@ -8,9 +8,9 @@ from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
 from swarmproof.core.units import NS_PER_MS
-from swarmproof.records._lineage import note_failure
-from swarmproof.records._stream_life import StreamLife
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.lineage import note_failure
+from swarmproof.records.tracking.stream_life import StreamLife
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 # The arguments of Locust's request event. A script may add others for its listeners.

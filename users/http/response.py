@@ -18,14 +18,14 @@ from requests.cookies import RequestsCookieJar
 from requests.utils import get_encoding_from_headers
 
 from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.protocols._event_stream import Event, check_response, is_event_stream
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.event_stream import Event, check_response, is_event_stream
 from swarmproof.protocols.json_text import load_as_stdlib
-from swarmproof.records._stream_life import fails_block
-from swarmproof.records._timed_events import ALREADY_READ, timed_events
+from swarmproof.records.tracking.stream_life import fails_block
+from swarmproof.records.tracking.timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
-from swarmproof.users.http.encoder import NO_BODY, Body, Template
-from swarmproof.users.http.heads import Head
+from swarmproof.users.http.messages.encoder import NO_BODY, Body, Template
+from swarmproof.users.http.messages.heads import Head
 from swarmproof.users.http.reports import CaughtResponse, RequestReport
 from swarmproof.users.http.streams import MAX_UNREAD_BYTES, Stream, split_lines
 

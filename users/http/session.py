@@ -13,15 +13,16 @@ from gevent import Timeout
 from geventhttpclient.header import Headers
 
 from swarmproof.load.connections.call import Call
+from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
+from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.locust_adapter._diversions import is_diverted
-from swarmproof.locust_adapter._hidden_failures import observe_resend
-from swarmproof.records._stream_life import never_began
+from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.users.http.checks import judge
-from swarmproof.users.http.connecting import unfinished_ns
-from swarmproof.users.http.connection import NotTaken
-from swarmproof.users.http.decoding import decode
-from swarmproof.users.http.encoder import (
+from swarmproof.users.http.expect import check_form
+from swarmproof.users.http.failures import BadUrl, Malformed
+from swarmproof.users.http.ids import owner
+from swarmproof.users.http.messages.decoding import decode
+from swarmproof.users.http.messages.encoder import (
     NO_BODY,
     Fields,
     Template,
@@ -29,16 +30,15 @@ from swarmproof.users.http.encoder import (
     body_of,
     with_params,
 )
-from swarmproof.users.http.expect import check_form
-from swarmproof.users.http.failures import BadUrl, Malformed
-from swarmproof.users.http.ids import owner
-from swarmproof.users.http.reader import Answer
+from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.recording import HttpRecording
 from swarmproof.users.http.refusals import refuse
 from swarmproof.users.http.reports import RequestReport
 from swarmproof.users.http.response import Response, ResponseContextManager, StreamedContextManager, StreamedResponse
-from swarmproof.users.http.round_trips import Trip, may_repeat
 from swarmproof.users.http.session_state import SessionState
+from swarmproof.users.http.transport.connecting import unfinished_ns
+from swarmproof.users.http.transport.connection import NotTaken
+from swarmproof.users.http.transport.round_trips import Trip, may_repeat
 
 _BREAKER_OPEN: Final = "refused by the circuit breaker"
 

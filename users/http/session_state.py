@@ -7,14 +7,14 @@ from typing import Any, Self
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing import open_load
-from swarmproof.users.http.connection import NotTaken
 from swarmproof.users.http.cookies import Cookies
-from swarmproof.users.http.encoder import Encoder, basic_auth
-from swarmproof.users.http.pool import Pool
+from swarmproof.users.http.messages.encoder import Encoder, basic_auth
+from swarmproof.users.http.messages.urls import parse_base
 from swarmproof.users.http.recording import HttpRecording, recording_of
 from swarmproof.users.http.refusals import Refused
-from swarmproof.users.http.round_trips import RoundTrips
-from swarmproof.users.http.urls import parse_base
+from swarmproof.users.http.transport.connection import NotTaken
+from swarmproof.users.http.transport.pool import Pool
+from swarmproof.users.http.transport.round_trips import RoundTrips
 from swarmproof.users.http.verbs import Verbs
 
 

@@ -17,10 +17,10 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.load.timing.pace import _pause_openly
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records._stream_life import StreamLife
-from swarmproof.records._timed_events import RawEvents
-from swarmproof.users.http.decoding import Decoder, cut_off, decoder_of, pieces
+from swarmproof.records.tracking.stream_life import StreamLife
+from swarmproof.records.tracking.timed_events import RawEvents
 from swarmproof.users.http.failures import BadEventStream
+from swarmproof.users.http.messages.decoding import Decoder, cut_off, decoder_of, pieces
 
 # Unread bytes above which nothing more is taken from the socket.
 MAX_UNREAD_BYTES: Final = 1_048_576

@@ -27,16 +27,16 @@ from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import BadHost
-from swarmproof.users.http._tls import context_from, factory_of
-from swarmproof.users.http.connecting import Terms
-from swarmproof.users.http.encoder import encoder_for, header_text
 from swarmproof.users.http.exchange import HttpEngineConnection
 from swarmproof.users.http.failures import BadUrl
 from swarmproof.users.http.fixed import FixedClient, FixedRequest, mix_of
-from swarmproof.users.http.pool import Pool
+from swarmproof.users.http.messages.encoder import encoder_for, header_text
+from swarmproof.users.http.messages.urls import parse_base
 from swarmproof.users.http.recording import recording_of
 from swarmproof.users.http.session import FastHttpSession
-from swarmproof.users.http.urls import parse_base
+from swarmproof.users.http.transport.connecting import Terms
+from swarmproof.users.http.transport.pool import Pool
+from swarmproof.users.http.transport.tls import context_from, factory_of
 
 options.offer("depth", "engine", "tls_ca")
 

@@ -8,8 +8,8 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from swarmproof.records.history import history_of, is_write, steps_of
-from swarmproof.records.operations import FAIL, OK
+from swarmproof.records.histories.history import history_of, is_write, steps_of
+from swarmproof.records.histories.operations import FAIL, OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
 

@@ -53,11 +53,11 @@ from swarmproof.protocols.kv import (
     KvRequest,
     Value,
 )
-from swarmproof.records import operations
+from swarmproof.records.histories import operations
+from swarmproof.records.histories.writers import Writer, record_writer
+from swarmproof.records.measurements.violations import TYPE
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import TYPE
-from swarmproof.records.writers import Writer, record_writer
-from swarmproof.stores.store import Standing, Store
+from swarmproof.targets.stores.store import Standing, Store
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.kv.reading import Reading
 

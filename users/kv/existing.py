@@ -15,14 +15,14 @@ from typing import Any, Final
 import gevent
 from locust import events
 
+from swarmproof.core.process_identity import identify
 from swarmproof.load import options
-from swarmproof.locust_adapter.listeners import listeners_of, prepend_listener
-from swarmproof.own_options import own_option
-from swarmproof.process_identity import identify
+from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
+from swarmproof.load.own_options import own_option
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.records._run_info import read_run_info
-from swarmproof.records.existing_clusters import (
+from swarmproof.records.histories.writers import Writer
+from swarmproof.records.run.existing_clusters import (
     KEEP,
     REMOVE,
     UNSUPPORTED,
@@ -30,10 +30,10 @@ from swarmproof.records.existing_clusters import (
     read_clusters,
     write_clusters,
 )
+from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import Writer
-from swarmproof.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Survey, Unreachable, _Unsafe
-from swarmproof.stores.run_notes import RENEW_EVERY_S, new_mark
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Survey, Unreachable, _Unsafe
+from swarmproof.targets.stores.run_notes import RENEW_EVERY_S, new_mark
 
 logger = logging.getLogger(__name__)
 

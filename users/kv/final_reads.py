@@ -13,10 +13,10 @@ import gevent
 
 from swarmproof.protocols.kv import NOT_FOUND, NOT_LEADER, KvReply
 from swarmproof.protocols.kv import OK as FOUND
-from swarmproof.records.operations import FAIL, INFO, OK, OperationLog
+from swarmproof.records.histories.operations import FAIL, INFO, OK, OperationLog
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import tracked
-from swarmproof.stores.store import Standing
+from swarmproof.targets.stores.store import Standing
 from swarmproof.users.kv.backlog import Backlog
 from swarmproof.users.kv.client import KvClient
 from swarmproof.users.kv.cluster import Node

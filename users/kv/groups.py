@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.workloads import needed_methods
-from swarmproof.stores.store import Store
+from swarmproof.targets.stores.store import Store
 
 _WRITES: Final = ("put", "append", "cas", "delete", "transaction", "transfer", "send", "add", "increment", "acquire")
 

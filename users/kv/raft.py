@@ -6,6 +6,7 @@ record.
 
 from typing import Any, ClassVar
 
+from swarmproof.core.registry import load_class
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient, Client
 from swarmproof.load.connections.session import Session
@@ -19,10 +20,9 @@ from swarmproof.load.recording.failures import (
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import KvReply, KvRequest
-from swarmproof.registry import load_class
-from swarmproof.stores.address import Login, parse_store_host
-from swarmproof.stores.schemes import known_schemes, resolve_scheme, scheme_of, store_class
-from swarmproof.stores.url_check import check_url
+from swarmproof.targets.stores.address import Login, parse_store_host
+from swarmproof.targets.stores.schemes import known_schemes, resolve_scheme, scheme_of, store_class
+from swarmproof.targets.stores.url_check import check_url
 from swarmproof.users.kv.client import (  # names of release 0.1.0 among them
     ATTEMPT_TIMEOUT_S,
     NO_LEADER,

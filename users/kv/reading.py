@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from swarmproof.records._run_info import FinalRead
+from swarmproof.records.histories.writers import Written
+from swarmproof.records.run.run_info import FinalRead
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
-from swarmproof.records.writers import Written
 from swarmproof.users.kv.backlog import Backlog, Split, Write, backlog_of, split_text, writes_in
 
 

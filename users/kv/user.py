@@ -8,21 +8,21 @@ from typing import Any, ClassVar, cast
 from locust import events
 
 from swarmproof.load import options
+from swarmproof.load.own_options import own_name
 from swarmproof.load.timing.pace import Pace
 from swarmproof.load.user import ProtocolUser
-from swarmproof.own_options import own_name
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import OK, KvReply
-from swarmproof.records._run_info import FinalRead
 from swarmproof.records.durations import parse_duration_s
-from swarmproof.records.existing_clusters import read_clusters
-from swarmproof.records.operations import OperationLog
+from swarmproof.records.histories.operations import OperationLog
+from swarmproof.records.histories.writers import Written
+from swarmproof.records.run.existing_clusters import read_clusters
+from swarmproof.records.run.run_info import FinalRead
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
-from swarmproof.records.writers import Written
-from swarmproof.stores.address import without_password
-from swarmproof.stores.housekeeping import Housekeeper
-from swarmproof.stores.schemes import resolve_scheme, scheme_of
+from swarmproof.targets.stores.address import without_password
+from swarmproof.targets.stores.housekeeping import Housekeeper
+from swarmproof.targets.stores.schemes import resolve_scheme, scheme_of
 from swarmproof.users.kv import existing
 from swarmproof.users.kv.client import KvClient
 from swarmproof.users.kv.final_reads import read_everything

@@ -17,7 +17,7 @@ from swarmproof.load.recording.failures import ConnectionLost
 from swarmproof.load.timing.departures import MOST_TOGETHER
 from swarmproof.protocols.calls.messages import Reply
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
-from swarmproof.records.call_outcomes import OBSERVERS
+from swarmproof.records.tracking.call_outcomes import OBSERVERS
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
 

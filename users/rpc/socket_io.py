@@ -14,7 +14,7 @@ from swarmproof.protocols.calls.messages import error_reply
 from swarmproof.protocols.calls.socket_io import SocketIOCodec, event_name
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.stores.store import NotDone
+from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.rpc.credentials import read_credentials
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import RpcClient, RpcUser

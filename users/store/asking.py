@@ -12,12 +12,12 @@ from swarmproof.load.recording.failures import ConnectFailed, ServerRefused
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.kv import GET, NOT_LEADER, PUT, UNKNOWN, KvReply
 from swarmproof.protocols.kv import OK as ANSWERED
-from swarmproof.records.events import EventLog
-from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.measurements.request_names import _NOT_DONE
 from swarmproof.records.recorder import recorder
-from swarmproof.records.request_names import _NOT_DONE
-from swarmproof.stores.answering import Question
-from swarmproof.stores.store import Store
+from swarmproof.targets.stores.answering import Question
+from swarmproof.targets.stores.store import Store
 from swarmproof.users.kv.client import NO_LEADER, OUTCOME_UNKNOWN, Attempts, KvClient, OutcomeUnknown
 from swarmproof.users.kv.cluster import Node
 

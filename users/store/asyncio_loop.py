@@ -14,9 +14,9 @@ import gevent
 from gevent import monkey
 from gevent.hub import Waiter
 
-from swarmproof.stores._tasks import abandon
-from swarmproof.stores.asyncio_store import AsyncioStore, is_asyncio
-from swarmproof.stores.store import Store
+from swarmproof.targets.stores.asyncio_store import AsyncioStore, is_asyncio
+from swarmproof.targets.stores.store import Store
+from swarmproof.targets.stores.tasks import abandon
 
 _start_thread: Final = monkey.get_original("_thread", "start_new_thread")
 _look_up: Final = monkey.get_original("socket", "getaddrinfo")

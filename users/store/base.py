@@ -7,20 +7,20 @@ from typing import Any, ClassVar
 
 from locust import User, events
 
+from swarmproof.core.registry import PluginError
 from swarmproof.load import options
+from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.options import OptionMistake
-from swarmproof.locust_adapter.listeners import listeners_of
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
 from swarmproof.records.workloads import KEYS, SPECS, needed_methods
-from swarmproof.registry import PluginError
-from swarmproof.stores.address import Login, parse_store_host
-from swarmproof.stores.housekeeping import Housekeeper
-from swarmproof.stores.schemes import resolve_scheme, store_class
-from swarmproof.stores.store import Store
-from swarmproof.stores.tls import Tls
-from swarmproof.stores.url_check import check_url
+from swarmproof.targets.stores.address import Login, parse_store_host
+from swarmproof.targets.stores.housekeeping import Housekeeper
+from swarmproof.targets.stores.schemes import resolve_scheme, store_class
+from swarmproof.targets.stores.store import Store
+from swarmproof.targets.stores.tls import Tls
+from swarmproof.targets.stores.url_check import check_url
 from swarmproof.users.kv.client import ATTEMPT_TIMEOUT_S, KvClient
 from swarmproof.users.kv.keys import mark_of
 from swarmproof.users.kv.mix import DEFAULT_MIX, OPERATIONS, Operations, parse_mix, tasks_of

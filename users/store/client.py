@@ -18,9 +18,9 @@ from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import CAS_FAILED, NOT_LEADER, UNKNOWN, KvReply, KvRequest
-from swarmproof.records.operations import CONDITION_FAILED, FAIL
-from swarmproof.stores.answering import Question, answer
-from swarmproof.stores.store import Standing, Store
+from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL
+from swarmproof.targets.stores.answering import Question, answer
+from swarmproof.targets.stores.store import Standing, Store
 from swarmproof.users.kv.client import NO_LEADER, Attempts, KvClient
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.store.connections import Access, Connections

@@ -13,11 +13,11 @@ from swarmproof.load.connections.transport import words_for
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.host import Host
-from swarmproof.stores.address import Login
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.housekeeping import redact_password
-from swarmproof.stores.store import Node as Place
-from swarmproof.stores.store import Store
+from swarmproof.targets.stores.address import Login
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.housekeeping import redact_password
+from swarmproof.targets.stores.store import Node as Place
+from swarmproof.targets.stores.store import Store
 from swarmproof.users.kv.client import _ReadFailed
 from swarmproof.users.kv.cluster import Cluster, Node
 

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Sequence
 from typing import Any, Unpack
 
-from swarmproof.records.events import LIST_APPEND, TRANSACTION
-from swarmproof.stores import answering
-from swarmproof.stores.store import NotDone, Store
+from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION
+from swarmproof.targets.stores import answering
+from swarmproof.targets.stores.store import NotDone, Store
 from swarmproof.users.store.asking import Answer, AskingClient, Where
 from swarmproof.users.store.steps import READ, Step, as_text, as_values
 

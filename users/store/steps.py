@@ -8,7 +8,7 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from swarmproof.stores.answering import WrongAnswer
+from swarmproof.targets.stores.answering import WrongAnswer
 
 APPEND: Final = "append"
 WRITE: Final = "w"

@@ -24,7 +24,7 @@ from typing import Any, cast
 from swarmproof.load.client import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.stores.store import Store
+from swarmproof.targets.stores.store import Store
 from swarmproof.users.store.asyncio_loop import on_asyncio_thread
 from swarmproof.users.store.base import StoreBaseUser
 from swarmproof.users.store.client import StoreClient

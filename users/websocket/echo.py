@@ -17,7 +17,7 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.state import Request
 from swarmproof.load.payloads import random_text
 from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.records.violations import PAYLOAD, TYPE
+from swarmproof.records.measurements.violations import PAYLOAD, TYPE
 from swarmproof.users.websocket.echo_engine import WebSocketEchoEngineConnection
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 

@@ -20,15 +20,15 @@ import websocket
 from locust import User
 from websocket import ABNF
 
-from swarmproof.fleet import _attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
+from swarmproof.load.fleet import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.calls.json_rpc import error_object_in
-from swarmproof.records._load_kinds import NOT_RECONNECTED
-from swarmproof.records.call_outcomes import unobserved
 from swarmproof.records.recorder import recorder
+from swarmproof.records.run.load_kinds import NOT_RECONNECTED
+from swarmproof.records.tracking.call_outcomes import unobserved
 from swarmproof.users.websocket.library_calls import LibraryCalls, stated
 
 #: Messages that wait for an answer. A script that only sends never takes one.

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple, TypeVar, cast
 from greenlet import getcurrent
 
 from swarmproof.protocols.calls.messages import ErrorReply, as_bytes
-from swarmproof.records.call_outcomes import OBSERVERS, Answer, CallObserver, CallOutcome, Delivery
+from swarmproof.records.tracking.call_outcomes import OBSERVERS, Answer, CallObserver, CallOutcome, Delivery
 
 #: Of a block with more messages, the oldest stay without a reply.
 _MAX_CALLS: Final = 1_024

@@ -33,7 +33,7 @@ from swarmproof.load.client import Client
 from swarmproof.load.connections.request_ids import json_request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording._check_answers import error_in
+from swarmproof.load.recording.check_answers import error_in
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import (
     RequestFailure,
@@ -43,10 +43,10 @@ from swarmproof.load.recording.requests import ends_a_user
 from swarmproof.protocols.calls.json_rpc import error_object_in
 from swarmproof.protocols.calls.messages import UNREADABLE, ErrorReply, Push, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records._load_kinds import ACCEPTED_ERRORS
-from swarmproof.records.call_outcomes import OBSERVERS
 from swarmproof.records.recorder import recorder
-from swarmproof.stores.store import NotDone
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
+from swarmproof.records.tracking.call_outcomes import OBSERVERS
+from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
 #: The ids of subscriptions: 1, 2, 3. Those of requests are spread over 2**53 numbers.

@@ -17,7 +17,7 @@ from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.payloads import Payloads, random_text
 from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.records.violations import PAYLOAD, SHAPE
+from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
 QUESTION: Final = "metrics"

@@ -30,7 +30,7 @@ from swarmproof.protocols.rpc import (
     RpcReply,
     encode_request,
 )
-from swarmproof.records.violations import PAYLOAD, SHAPE
+from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.rpc_checks import MAX_CLOCK_DIFFERENCE_S as MAX_CLOCK_DIFFERENCE_S  # noqa: PLC0414
 from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
 from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection

@@ -15,7 +15,7 @@ from swarmproof.load.client import Client
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import RequestFailure, ServerRefused
-from swarmproof.records.violations import PAYLOAD
+from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.websocket.echo import (
     TEXT_ID_CHARS,
     EchoReply,

@@ -35,7 +35,7 @@ from swarmproof.protocols.tool_call import (
     encode_call,
     encode_list_tools,
 )
-from swarmproof.records.violations import PAYLOAD, SHAPE
+from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.tools_session import OUT_OF_TURN, PING_BYTES, Gathered, ToolSession
 from swarmproof.users.websocket.tools_session import ToolAnswer as ToolAnswer  # noqa: PLC0414
 from swarmproof.users.websocket.user import WebSocketUser

@@ -4,14 +4,20 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.judge._rules import GENERATOR_TROUBLE, LOST_WORKER, RETURNED_WORKER, SURPLUS_ARRIVALS, UNFINISHED_RUN
-from swarmproof.judge.checks._load_observations import observations_of_load
-from swarmproof.judge.checks.hidden_waits import blocked_text
+from swarmproof.judge.checks.load_observations import observations_of_load
+from swarmproof.judge.checks.performance.hidden_waits import blocked_text
+from swarmproof.judge.observations.rules import (
+    GENERATOR_TROUBLE,
+    LOST_WORKER,
+    RETURNED_WORKER,
+    SURPLUS_ARRIVALS,
+    UNFINISHED_RUN,
+)
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
-from swarmproof.records._load_info import LoadInfo
-from swarmproof.records._observations import Observation
-from swarmproof.records.evidence import _LATE_UNMEASURED
-from swarmproof.records.offered import TASKS
+from swarmproof.records.measurements.evidence import _LATE_UNMEASURED
+from swarmproof.records.measurements.offered import TASKS
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.observations import Observation
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -34,7 +40,9 @@ _PATHS_NAMED = 10
 
 def check(case: "Case") -> Check | None:
     """The load generator dropped nothing, had what it needed, was not the bottleneck itself, and lost no worker."""
-    from swarmproof.judge._accounting import Accounting  # every Locust process imports this module, but never checks
+    from swarmproof.judge.observations.accounting import (
+        Accounting,  # every Locust process imports this module, but never checks
+    )
 
     load = case.info.load
     if not load:

@@ -4,17 +4,17 @@ import re
 from dataclasses import replace
 from typing import Any, Final
 
-from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import beside_keys
+from swarmproof.judge.checks.consistency import beside_keys
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped
-from swarmproof.records._invariants import _BLIND, _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE, HELD, VIOLATED
-from swarmproof.records._load_kinds import SETUP_REMEDY
-from swarmproof.records._observations import Observation
-from swarmproof.records._run_info import InvariantOutcome
-from swarmproof.records.ledgers import _STALLED_LEDGER, LEDGER
-from swarmproof.records.roles import Role
+from swarmproof.records.histories.ledgers import _STALLED_LEDGER, LEDGER
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.invariants import _BLIND, _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE, HELD, VIOLATED
+from swarmproof.records.run.load_kinds import SETUP_REMEDY
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.run_info import InvariantOutcome
 
 #: Requests that are taken to change nothing that an invariant is about: reads, by their method or name, and logins.
 _NO_WRITE: Final = re.compile(

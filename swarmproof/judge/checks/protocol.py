@@ -8,13 +8,13 @@ import numpy as np
 
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks._untimed import unverified_events
+from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.records._load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY
-from swarmproof.records.latency import FAILED, OK, LatencyStore
-from swarmproof.records.roles import Role
-from swarmproof.records.violations import INFORMATIONAL, MISSING, PAYLOAD, WITHOUT_SETUP, Violation
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.violations import INFORMATIONAL, MISSING, PAYLOAD, WITHOUT_SETUP, Violation
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY
 
 NAME = "protocol"
 

@@ -9,13 +9,13 @@ from functools import partial
 from typing import Any
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge._accounting import Accounting
 from swarmproof.judge.case import Case
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.outages.reconnects import Omission
-from swarmproof.records._load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
-from swarmproof.records._observations import Observation
-from swarmproof.records.evidence import Place, Raised
+from swarmproof.records.measurements.evidence import Place, Raised
+from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
+from swarmproof.records.run.observations import Observation
 
 NAME = "user code"
 

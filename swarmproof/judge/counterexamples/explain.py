@@ -21,7 +21,7 @@ from swarmproof.judge.history import (
     STATUS_OK,
     Value,
 )
-from swarmproof.records.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 
 #: Characters of a value in the list of operations.
 MAX_LISTED_CHARS = 200

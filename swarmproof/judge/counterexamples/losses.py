@@ -13,8 +13,8 @@ from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.counterexamples.list_evidence import ListEvidence
 from swarmproof.judge.counterexamples.sentences import node_name
 from swarmproof.judge.history import OP_OF_KIND, STATUS_FAIL, by_key
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.leadership import Leader
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.leadership import Leader
 
 #: Acknowledged by a leader whose successor did not have them.
 NOT_REPLICATED: Final = "not replicated"

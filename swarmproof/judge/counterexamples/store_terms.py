@@ -26,7 +26,7 @@ from swarmproof.judge.findings import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural
-from swarmproof.records._run_info import AdviceInfo, RunInfo, TargetInfo
+from swarmproof.records.run.run_info import AdviceInfo, RunInfo, TargetInfo
 
 #: Why writes are gone -> the findings whose advice prevents that, the best first.
 _PREVENTED_AS: Final = {
@@ -39,7 +39,7 @@ _PREVENTED_AS: Final = {
 _CAUSES: Final = {
     LOST_UPDATE: ("Values were read, and written back when others had changed them (lost update).", OVERWRITTEN)
 }
-#: Transactions that only read, answered by a replica; `stores/advice.py` has the same name.
+#: Transactions that only read, answered by a replica; `targets/stores/advice.py` has the same name.
 REPLICA_READ: Final = "replica read"
 #: Reasons of lost writes told in one explanation; the evidence has all.
 _REASONS_TOLD: Final = 2

@@ -10,8 +10,8 @@ from decimal import Decimal
 from math import isinf
 from typing import Any, Final
 
-from swarmproof.records.operations import HistoryError
-from swarmproof.records.values import MAX_DEPTH, TOO_DEEP, canonical, integer, read_json
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.storage.values import MAX_DEPTH, TOO_DEEP, canonical, integer, read_json
 
 _TOKEN: Final = re.compile(
     r"""(?: [\s,] | ;[^\n]*                     # between tokens, and comments

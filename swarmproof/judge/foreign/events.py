@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 
 INVOKE: Final = "invoke"
 #: What is done by an entry that does not say it.

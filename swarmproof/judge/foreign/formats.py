@@ -12,11 +12,11 @@ from typing import Any, BinaryIO, Final
 from swarmproof.judge.foreign import edn, jepsen, jepsen_log, own, polysi
 from swarmproof.judge.foreign.events import NEMESIS, Event, paired
 from swarmproof.judge.foreign.registers import UNSAID
-from swarmproof.records._formats import EXPORT_FORMAT
-from swarmproof.records.json_maps import JsonMaps
-from swarmproof.records.jsonl import GAP, HEADER
-from swarmproof.records.operations import HistoryError
-from swarmproof.records.saved_files import opened_as_utf8
+from swarmproof.records.histories.jsonl import GAP, HEADER
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.storage.formats import EXPORT_FORMAT
+from swarmproof.records.storage.json_maps import JsonMaps
+from swarmproof.records.storage.saved_files import opened_as_utf8
 
 #: So much of a file is looked at to know what it is.
 _BEGINNING_BYTES: Final = 1 << 20

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from swarmproof.judge.foreign.events import UNNAMED, Entry
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.histories.operations import HistoryError
 
 
 def entries(maps: Iterable[Any]) -> Iterator[Entry]:

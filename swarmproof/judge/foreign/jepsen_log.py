@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from swarmproof.judge.foreign import edn
 from swarmproof.judge.foreign.events import NEMESIS, Entry
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.histories.operations import HistoryError
 
 #: Whatever stands before it: time, thread, level and name of the logger.
 ENTRY: Final = re.compile(

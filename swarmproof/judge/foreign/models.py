@@ -6,8 +6,8 @@ from math import isfinite
 from typing import Any, Final
 
 from swarmproof.judge.foreign.events import Event, is_steps
-from swarmproof.records.operations import HistoryError
-from swarmproof.records.values import Distinct
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.storage.values import Distinct
 
 #: Python takes True for 1.
 _BOOLEANS: Final = {True: Distinct("true"), False: Distinct("false")}

@@ -10,9 +10,9 @@ from operator import itemgetter
 from typing import Any, BinaryIO, Final
 
 from swarmproof.judge.foreign.events import Event, made_event
-from swarmproof.records.json_maps import JsonMaps
-from swarmproof.records.jsonl import GAP, HEADER
-from swarmproof.records.operations import INFO, OK, STATUSES, HistoryError
+from swarmproof.records.histories.jsonl import GAP, HEADER
+from swarmproof.records.histories.operations import INFO, OK, STATUSES, HistoryError
+from swarmproof.records.storage.json_maps import JsonMaps
 
 #: Columns have them in 16 bits.
 _MOST_NODES: Final = 1 << 15

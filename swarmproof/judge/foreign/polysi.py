@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from swarmproof.judge.foreign.events import Event
-from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.histories.operations import OK, HistoryError
 
 OPERATION: Final = re.compile(r"\s*([rw])\((-?\d{1,640}),\s*(-?\d{1,640}|null),\s*(-?\d+),\s*(-?\d+)\)\s*")
 

@@ -8,9 +8,9 @@ from swarmproof.judge.foreign.error_names import ABSENT, COMPARED, error_name
 from swarmproof.judge.foreign.events import Event, is_pair
 from swarmproof.judge.foreign.independent import registers_are_keyed
 from swarmproof.judge.verdict import plural
-from swarmproof.records.jsonl import JsonLines
-from swarmproof.records.operations import FAIL, OK, HistoryError, Operation
-from swarmproof.records.values import TypedTexts, as_text
+from swarmproof.records.histories.jsonl import JsonLines
+from swarmproof.records.histories.operations import FAIL, OK, HistoryError, Operation
+from swarmproof.records.storage.values import TypedTexts, as_text
 
 OPERATIONS: Final = {
     "read": "get",

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
-from swarmproof.records.operations import FAIL, HistoryError
+from swarmproof.records.histories.operations import FAIL, HistoryError
 
 
 class Sum(NamedTuple):

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from swarmproof.judge.transactions import levels
-from swarmproof.judge.transactions._contention import untested
 from swarmproof.judge.transactions.anomalies import Anomaly
+from swarmproof.judge.transactions.contention import untested
 from swarmproof.judge.transactions.isolation import Isolation
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, grouped
 

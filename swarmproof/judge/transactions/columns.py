@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 
 Ints = NDArray[np.int64]
 

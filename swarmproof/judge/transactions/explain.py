@@ -18,7 +18,7 @@ from swarmproof.judge.transactions.columns import NEVER, Ints, Moments, Transact
 from swarmproof.judge.transactions.cycles import Cycle
 from swarmproof.judge.transactions.edges import KINDS, REAL_TIME, RW, SESSION, WR, WW
 from swarmproof.judge.transactions.versions import NONE, Versions
-from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.records.histories.operations import FAIL, INFO, OK
 
 #: Elements of a list that are shown: its last ones, or those around the place where two reads differ.
 _LISTED: Final = 8

@@ -11,10 +11,9 @@ import numpy as np
 from swarmproof.core.listing import and_more
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions import levels
-from swarmproof.judge.transactions._contention import contended
-from swarmproof.judge.transactions._unread_appends import as_registers, most_unordered_appends
 from swarmproof.judge.transactions.anomalies import NO_ORDER, Anomaly
 from swarmproof.judge.transactions.columns import STATUS_OK, Transactions, without_gc
+from swarmproof.judge.transactions.contention import contended
 from swarmproof.judge.transactions.cycles import cycles
 from swarmproof.judge.transactions.direct import direct_anomalies
 from swarmproof.judge.transactions.edges import _NEIGHBOURS, edges_of
@@ -22,6 +21,7 @@ from swarmproof.judge.transactions.explain import anomaly_of, shown, step_of_app
 from swarmproof.judge.transactions.order_search import Answer, decide, in_probable_order, smallest_proof
 from swarmproof.judge.transactions.register_edges import edges_of_registers, step_of_registers
 from swarmproof.judge.transactions.registers import Registers, read_registers, shown_registers
+from swarmproof.judge.transactions.unread_appends import as_registers, most_unordered_appends
 from swarmproof.judge.transactions.version_orders import Taken, taken
 from swarmproof.judge.transactions.versions import appended_twice, undecidable, versions_of
 

@@ -28,7 +28,7 @@ from swarmproof.judge.transactions.anomalies import (
 from swarmproof.judge.transactions.columns import NEVER, STATUS_FAIL, STATUS_INFO, STATUS_OF, STATUS_OK, Ints, Moments
 from swarmproof.judge.transactions.explain import moment_of
 from swarmproof.judge.transactions.versions import NONE
-from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.histories.operations import OK, HistoryError
 
 
 @dataclass(slots=True)

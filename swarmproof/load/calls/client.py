@@ -12,7 +12,7 @@ from swarmproof.load.calls.pushes import Inbox, Pushes
 from swarmproof.load.client import Client
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording._check_answers import error_in
+from swarmproof.load.recording.check_answers import error_in
 from swarmproof.load.recording.expectations import ANY, wrong_result
 from swarmproof.load.recording.failures import (
     ConnectFailed,
@@ -23,9 +23,9 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
-from swarmproof.records.roles import Role
-from swarmproof.records.violations import PAYLOAD
-from swarmproof.stores.store import NotDone
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.violations import PAYLOAD
+from swarmproof.targets.stores.store import NotDone
 
 #: A reader's list of everything that a run wrote is one message.
 READER_MESSAGE_BYTES: Final = 512 << 20

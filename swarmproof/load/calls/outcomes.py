@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmproof.load.recording.failures import CheckFailed, ServerError, ServerRefused
 from swarmproof.protocols.calls.messages import as_bytes
-from swarmproof.records.call_outcomes import Answer, CallOutcome, Delivery
+from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery
 
 if TYPE_CHECKING:
     from swarmproof.load.client import Client

@@ -7,8 +7,8 @@ from typing import Any, Final
 from locust import TaskSet
 
 from swarmproof.protocols.calls.messages import as_bytes
-from swarmproof.records._load_kinds import SETUP_NOT_REPEATED
 from swarmproof.records.recorder import recorder
+from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
 
 #: A login comes first; an `on_start` with more requests is filling the server with data.
 _MAX_KEPT: Final = 16

@@ -14,7 +14,7 @@ import gevent
 import gevent.socket
 from gevent.queue import Empty, SimpleQueue
 
-from swarmproof.fleet._distributed.cluster_access import is_in_cluster
+from swarmproof.load.fleet.distributed.cluster_access import is_in_cluster
 
 # How long an address is tried before the next one is, too (RFC 8305, section 5).
 NEXT_ADDRESS_AFTER_S: Final = 0.25

@@ -10,10 +10,10 @@ and name nothing (a raw `ACK`).
 from collections.abc import Sequence
 from typing import Any, NamedTuple, Protocol
 
+from swarmproof.core.redaction import redact
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.violations import SHAPE, UNKNOWN_ID
-from swarmproof.redaction import redact
+from swarmproof.records.measurements.violations import SHAPE, UNKNOWN_ID
 
 
 class Reply(Protocol):
@@ -34,7 +34,7 @@ class Codec(Protocol):
 class Stray(NamedTuple):
     """What broke the protocol outside the check of one reply."""
 
-    kind: str  # of swarmproof.records.violations
+    kind: str  # of swarmproof.records.measurements.violations
     detail: str
     request_id: Any
     got: bytes

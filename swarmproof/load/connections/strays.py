@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from swarmproof.load.connections.request_ids import IdSpace
 from swarmproof.load.connections.session import Session, Stray
-from swarmproof.records.violations import CROSSED, DUPLICATE, LATE, MISSING, NOTIFICATION
+from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, NOTIFICATION
 
 # Timed-out and cancelled requests remembered per connection.
 MAX_ABANDONED: Final = 1_024

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.locust_adapter.users import never_thinks
+from swarmproof.load.locust_adapter.users import never_thinks
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:

@@ -21,11 +21,11 @@ from typing import Any, Self
 from locust import events
 from locust.runners import MasterRunner, WorkerRunner
 
-from swarmproof._web_guard import guard_web_ui
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
-from swarmproof.records.values import read_json
+from swarmproof.load.web_guard import guard_web_ui
+from swarmproof.records.storage.values import read_json
 
 __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 

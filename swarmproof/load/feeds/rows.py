@@ -16,8 +16,8 @@ import orjson
 from swarmproof.load.feeds.encodings import bounded_lines, open_text, undecodable
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.tables import read_table
-from swarmproof.records._files import read_at
-from swarmproof.records.values import LimitError, read_json
+from swarmproof.records.storage.files import read_at
+from swarmproof.records.storage.values import LimitError, read_json
 
 logger = logging.getLogger(__name__)
 

@@ -20,7 +20,7 @@ from gevent.event import AsyncResult
 
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows
-from swarmproof.records._load_info import UsedUpFeed
+from swarmproof.records.run.load_info import UsedUpFeed
 
 logger = logging.getLogger(__name__)
 

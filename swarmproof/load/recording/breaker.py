@@ -6,7 +6,7 @@
     HALF_OPEN  --1 failure-->           OPEN
 
 One breaker for each address and process. Refused calls are counted apart: they are no requests, so they are in no
-table of Locust's. Every transition, with time and reason, is recorded (`swarmproof.records.breakers`).
+table of Locust's. Every transition, with time and reason, is recorded (`swarmproof.records.measurements.breakers`).
 """
 
 import logging

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, Final
 from locust import events
 
 from swarmproof.load import options
-from swarmproof.own_options import own_option
+from swarmproof.load.own_options import own_option
 
 if TYPE_CHECKING:
     from swarmproof.load.recording.breaker import RecordedBreaker

@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
-from swarmproof.load.recording._check_answers import error_in
+from swarmproof.core.redaction import HIDDEN, redact
+from swarmproof.core.redaction.names import is_secret
+from swarmproof.load.recording.check_answers import error_in
 from swarmproof.load.recording.failures import ServerError
-from swarmproof.records.violations import PAYLOAD
-from swarmproof.redaction import HIDDEN, redact
-from swarmproof.redaction.names import is_secret
-from swarmproof.stores.store import NotDone
+from swarmproof.records.measurements.violations import PAYLOAD
+from swarmproof.targets.stores.store import NotDone
 
 #: The default of `expect=`, since None can be a result.
 ANY: Final[Any] = ...

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Refusal
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 
 #: Bounds the work of redacting a server's message.
 _MAX_MESSAGE_CHARS: Final = 1_000

@@ -27,20 +27,24 @@ from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.calls.start_requests import StartRequests
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.session import Stray
+from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
+    fail_afterwards,
+    observe_resend,
+    observe_unfinished_body,
+)
+from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised, _GivenUp
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
 from swarmproof.load.timing.pace import _end_wait
-from swarmproof.locust_adapter._hidden_failures import fail_afterwards, observe_resend, observe_unfinished_body
-from swarmproof.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
-from swarmproof.records import violations
-from swarmproof.records._load_kinds import LATE_REPLY
-from swarmproof.records._stream_life import waiting_since_ns
-from swarmproof.records.evidence import note_loss, shortage_in
-from swarmproof.records.latency import FAILED, OK, UNKNOWN
+from swarmproof.records.measurements import violations
+from swarmproof.records.measurements.evidence import note_loss, shortage_in
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
+from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES
+from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
-from swarmproof.records.request_names import OTHER_MESSAGES, OTHER_NAMES
-from swarmproof.records.roles import CONNECT, LISTEN, Role
+from swarmproof.records.run.load_kinds import LATE_REPLY
+from swarmproof.records.tracking.stream_life import waiting_since_ns
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
 # slow requests needs no better.

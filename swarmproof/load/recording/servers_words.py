@@ -8,7 +8,7 @@ import re
 from http import HTTPStatus
 from typing import Final
 
-from swarmproof.redaction import redact
+from swarmproof.core.redaction import redact
 
 MAX_CHARS: Final = 120
 # Different texts of one process; a server that puts a name into each would fill the memory of Locust's master.

@@ -26,9 +26,9 @@ from locust import stats as locust_stats
 from numpy.typing import NDArray
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
+from swarmproof.load.locust_adapter.statistics import log_batch
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
-from swarmproof.locust_adapter.statistics import log_batch
 from swarmproof.records.recorder import recorder
 
 LOOK_EVERY_S: Final = 0.25

@@ -2,7 +2,7 @@
 
 `--rate` makes a load open. Every lane then waits for its next arrival instead of its think time, and a request is
 meant to be sent when its arrival is due: if all users are busy then, the time until one is free counts, as it would
-for whoever had come at that moment. `wait_time` has no say. `_task_load` has the variant that starts tasks.
+for whoever had come at that moment. `wait_time` has no say. `task_load` has the variant that starts tasks.
 
 Those who wait stand in a line, first come first served. One timer is armed for the next arrival; when it goes off,
 everything that is due is handed out in one turn of the event loop.
@@ -19,14 +19,14 @@ from gevent import get_hub, getcurrent
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
+from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.timing.arrivals import Arrivals, Schedule, Share
 from swarmproof.load.timing.due_timer import DueTimer
 from swarmproof.load.timing.own_work import MIN_WORK_NS
 from swarmproof.load.timing.pace import Pace
-from swarmproof.locust_adapter.users import wait_interruptibly
-from swarmproof.records._group_blocks import current_clocks
 from swarmproof.records.rates import parse_stages
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.group_blocks import current_clocks
 
 logger = logging.getLogger(__name__)
 

@@ -29,9 +29,9 @@ from gevent import getcurrent
 from greenlet import greenlet as _Greenlet
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.locust_adapter.users import Sleep, wrap_sleep
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
-from swarmproof.locust_adapter.users import Sleep, wrap_sleep
 from swarmproof.records.recorder import recorder
 
 # gevent's timers count milliseconds: a task that sleeps is woken so late on an idle machine. What is more is the

@@ -15,10 +15,10 @@ from typing import Any, ClassVar, Final
 
 from locust import LoadTestShape
 
-from swarmproof.fleet import _attachment  # noqa: F401  (records the lateness and the drops of stock users)
+from swarmproof.load.fleet import attachment  # noqa: F401  (records the lateness and the drops of stock users)
+from swarmproof.load.own_options import own_name
 from swarmproof.load.timing import sharing  # noqa: F401  (offers --rate, and shares it between workers)
 from swarmproof.load.timing.arrivals import CONSTANT, KINDS
-from swarmproof.own_options import own_name
 from swarmproof.records.rates import Stages, parse_stages, show_stages
 
 logger = logging.getLogger(__name__)

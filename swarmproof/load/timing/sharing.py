@@ -18,17 +18,17 @@ import gevent
 from locust import events
 from locust.runners import MasterRunner, WorkerRunner
 
-from swarmproof.exit_codes import EXIT_HARNESS
-from swarmproof.fleet._load.rate_scope import RateScope, rate_scope, schedules_requests
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.load.fleet.load_control.rate_scope import RateScope, rate_scope, schedules_requests
+from swarmproof.load.locust_adapter.task_starts import schedule_tasks
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.own_options import own_option
 from swarmproof.load.timing import open_load
-from swarmproof.load.timing._task_load import TaskLoad
 from swarmproof.load.timing.arrivals import Schedule, Share
 from swarmproof.load.timing.open_load import START_LEAD_NS, OpenLoad
-from swarmproof.locust_adapter._task_starts import schedule_tasks
-from swarmproof.own_options import own_option
+from swarmproof.load.timing.task_load import TaskLoad
 from swarmproof.records.clock import check_wall_clock, clock_name, read_clock, shift_ns
-from swarmproof.records.offered import TASKS
+from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.recorder import recorder
 
 logger = logging.getLogger(__name__)

@@ -1,6 +1,6 @@
 """Any program as a target."""
 
-from swarmproof.stores.systems import CLOCK, DATA, NAMESPACES, PACKETS, System
+from swarmproof.targets.stores.systems import CLOCK, DATA, NAMESPACES, PACKETS, System
 
 COMMAND = System(
     table=f"{__name__}.config:CommandTable",

@@ -4,17 +4,17 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from swarmproof.network.links import PEERS, LinkPlan, link_name
-from swarmproof.redaction import redact
-from swarmproof.runtime.ports import free_ports
+from swarmproof.core.redaction import redact
 from swarmproof.systems.command.member import CommandMember
 from swarmproof.systems.command.node_lists import NODES, OTHERS, expand_lists, listed_ports, port_keys
 from swarmproof.systems.command.placeholders import Instance
 from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import LOOPBACK, Context, MemberRow
+from swarmproof.targets.network.links import PEERS, LinkPlan, link_name
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, OwnCluster, OwnMember
 from swarmproof.targets.references import Fields, Referable, expand
+from swarmproof.targets.runtime.sockets.ports import free_ports
 
 
 class CommandNode(CommandMember, OwnMember):  # type: ignore[misc]  # `data` may be None

@@ -7,7 +7,6 @@ from typing import Annotated, Literal, Self
 
 from pydantic import BeforeValidator, Field, PrivateAttr, field_validator, model_validator
 
-from swarmproof.stores.systems import _HTTP, _NOT_HTTP, DATA, LEADER, PEER_LINKS
 from swarmproof.systems.command.cluster import CommandCluster
 from swarmproof.systems.command.files import Template, check_use, read_templates
 from swarmproof.systems.command.node_lists import NODES, OTHERS, check_patterns, listed_ports, port_keys
@@ -15,11 +14,12 @@ from swarmproof.systems.command.placeholders import instance_names, uses_own_por
 from swarmproof.systems.command.readiness import RUNNING, is_own_probe
 from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.command.target import CommandTarget
-from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.command_lines import _check_program, split_commands, split_words
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.references import keys_in
+from swarmproof.targets.rollouts import Version
+from swarmproof.targets.stores.systems import _HTTP, _NOT_HTTP, DATA, LEADER, PEER_LINKS
 from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
 
 Commands = Annotated[list[list[PathText]], BeforeValidator(split_commands)]

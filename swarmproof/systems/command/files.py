@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from swarmproof.redaction import remember
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.guard import Guard
+from swarmproof.core.redaction import remember
 from swarmproof.targets.references import Referable, expand, keys_in, line_of_key
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
 
 MAX_FILE_BYTES: Final = 1024 * 1024
 _VARIABLE: Final = re.compile(r"\{(env\.([A-Za-z_]\w*))\}", re.ASCII)

@@ -5,13 +5,13 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.ports import require_free
-from swarmproof.runtime.process import describe_log
 from swarmproof.systems.command.binding import loopback_only_ports
 from swarmproof.systems.command.readiness import HttpReady, LogReady, Ready, RunningReady, TcpReady
 from swarmproof.targets.base import LOOPBACK, Context, Member, accepts
 from swarmproof.targets.disks import check_disk
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.process import describe_log
+from swarmproof.targets.runtime.sockets.ports import require_free
 
 #: A program may open its loopback listener before the others.
 _BOUND_WITHIN_S = 3.0

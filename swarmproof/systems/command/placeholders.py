@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.disks import is_dead
 from swarmproof.targets.references import expand, keys_in
+from swarmproof.targets.runtime.errors import TargetNotStarted
 
 _HOST_ARGUMENT = re.compile(r"(--?[\w.-]+=)?\{host\}|[^\s'\"]*\{host\}:\{port\}[^\s'\"]*")
 _LOCAL_HOST = re.compile(r"(?<![\w.-])(?:127\.0\.0\.1|localhost)(?=:(\d+))")

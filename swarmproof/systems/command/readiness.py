@@ -7,9 +7,9 @@ from http.client import HTTPConnection, HTTPException
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from swarmproof.runtime.errors import TargetError
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.references import keys_in
+from swarmproof.targets.runtime.errors import TargetError
 
 RUNNING = "running"
 READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", "log:REGULAR EXPRESSION", or "running"'

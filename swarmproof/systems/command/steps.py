@@ -5,10 +5,10 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.node import Node
-from swarmproof.runtime.process import describe_log
-from swarmproof.targets._rollouts import shown_command
+from swarmproof.targets.rollouts import shown_command
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.node import Node
+from swarmproof.targets.runtime.process import describe_log
 
 STEP_WITHIN_S: Final = 120.0
 _POLL_S: Final = 0.05

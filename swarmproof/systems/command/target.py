@@ -8,26 +8,26 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
-from swarmproof.network.linked_hosts import through_links
-from swarmproof.network.links import CLIENTS, LinkPlan, link_name
-from swarmproof.redaction import redact
-from swarmproof.runtime._home import with_home
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.runtime.node import Node, NodeSpec
-from swarmproof.runtime.own_python import path_with_own_scripts
-from swarmproof.runtime.ports import free_ports
-from swarmproof.systems.command._rollout import CommandRollout
+from swarmproof.core.redaction import redact
 from swarmproof.systems.command.files import Template, private_folder, render
 from swarmproof.systems.command.member import CommandMember
 from swarmproof.systems.command.placeholders import Instance, data_folder, instance_names, passes_host, uses_own_port
 from swarmproof.systems.command.readiness import connects, is_own_probe, parse_ready
+from swarmproof.systems.command.rollout import CommandRollout
 from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
-from swarmproof.targets._rollouts import Rollout, Site, Version
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.disks import put_on_disks, settle_disks
+from swarmproof.targets.network.linked_hosts import through_links
+from swarmproof.targets.network.links import CLIENTS, LinkPlan, link_name
 from swarmproof.targets.references import Fields, Referable, expand
+from swarmproof.targets.rollouts import Rollout, Site, Version
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
+from swarmproof.targets.runtime.home import with_home
+from swarmproof.targets.runtime.node import Node, NodeSpec
+from swarmproof.targets.runtime.own_python import path_with_own_scripts
+from swarmproof.targets.runtime.sockets.ports import free_ports
 
 
 class CommandTarget(Target):

@@ -1,6 +1,6 @@
 """The services of a compose file as targets."""
 
-from swarmproof.stores.systems import CPU_QUOTA, PACKETS, System
+from swarmproof.targets.stores.systems import CPU_QUOTA, PACKETS, System
 
 COMPOSE = System(
     table=f"{__name__}.config:ComposeTable",

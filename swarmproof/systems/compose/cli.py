@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.redaction import redact, remember
+from swarmproof.core.redaction import redact, remember
 
 USUAL_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 MIN_VERSION: Final = (2, 24)

@@ -6,19 +6,19 @@ from pathlib import Path
 from signal import Signals
 from typing import NamedTuple
 
-from swarmproof.redaction import redact
-from swarmproof.runtime.node import NodeSpec
-from swarmproof.runtime.own_python import path_with_own_scripts
+from swarmproof.core.redaction import redact
 from swarmproof.systems.command.node_lists import NODES, OTHERS, expand_lists
 from swarmproof.systems.command.steps import run_steps
-from swarmproof.systems.compose._rollout import ComposeRollout
-from swarmproof.systems.compose._routing import PROJECT_VARIABLE
 from swarmproof.systems.compose.member import ContainerMember
+from swarmproof.systems.compose.rollout import ComposeRollout
+from swarmproof.systems.compose.routing import PROJECT_VARIABLE
 from swarmproof.systems.compose.stack import Stack
-from swarmproof.targets._rollouts import Rollout, Site, Version
 from swarmproof.targets.base import LOOPBACK, Context, Member, MemberRow
 from swarmproof.targets.own_cluster import OwnCluster, OwnMember
 from swarmproof.targets.references import Referable, expand
+from swarmproof.targets.rollouts import Rollout, Site, Version
+from swarmproof.targets.runtime.node import NodeSpec
+from swarmproof.targets.runtime.own_python import path_with_own_scripts
 
 
 class ClusterSettings(NamedTuple):

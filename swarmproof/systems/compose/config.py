@@ -8,22 +8,23 @@ from weakref import WeakValueDictionary
 
 from pydantic import Field, PrivateAttr, model_validator
 
-from swarmproof.runtime.guard import Guard
-from swarmproof.stores.systems import LEADER, PEER_LINKS
 from swarmproof.systems.command.config import Commands
 from swarmproof.systems.command.node_lists import check_patterns
 from swarmproof.systems.command.steps import STEP_WITHIN_S
-from swarmproof.systems.compose import _routing, _selection, networks
-from swarmproof.systems.compose.bypass import read_real_models
+from swarmproof.systems.compose import routing
 from swarmproof.systems.compose.cli import Model, read_model, read_variables
 from swarmproof.systems.compose.cluster import ClusterSettings, ComposeCluster
-from swarmproof.systems.compose.definition import Definition, Service
-from swarmproof.systems.compose.isolation import differences
+from swarmproof.systems.compose.files import networks, selection
+from swarmproof.systems.compose.files.bypass import read_real_models
+from swarmproof.systems.compose.files.definition import Definition, Service
+from swarmproof.systems.compose.files.isolation import differences
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.systems.compose.target import ServiceTarget
-from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target, _FaultUse
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
+from swarmproof.targets.rollouts import Version
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.systems import LEADER, PEER_LINKS
 from swarmproof.targets.tables import Duration, Environment, PathText, Port, TargetTableBase
 
 #: The tables of one compose file share a stack within each supervisor.
@@ -130,8 +131,8 @@ class ComposeTable(TargetTableBase):
             )
         if both := sorted(set(self.exclude) & {*self.services, *self.jobs, *self.nodes}):
             raise ValueError(f"exclude: {both[0]} is also in `services`, `jobs` or `nodes`")
-        model = _selection.without_services(model, self.exclude)
-        images = _selection.choose_images(model, self.build_images, _selection.engine_has_image)
+        model = selection.without_services(model, self.exclude)
+        images = selection.choose_images(model, self.build_images, selection.engine_has_image)
         self._built_by_default, self._not_built = images.built_by_default, images.not_built
         return images.model
 
@@ -172,7 +173,7 @@ class ComposeTable(TargetTableBase):
             )
 
     def _early_environment(self) -> dict[str, str]:
-        return _routing.environment_before_the_run(self.definition)
+        return routing.environment_before_the_run(self.definition)
 
     @contextmanager
     def _shared_by_runs(self, context: Context) -> Iterator[Mapping[str, str]]:

@@ -13,9 +13,11 @@ from pathlib import Path
 from signal import Signals
 from typing import Any, Final, NamedTuple
 
-from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.node import Child, Delivery, Node, Result, State, Usage
-from swarmproof.runtime.process import (
+from swarmproof.systems.compose import inspection, logs
+from swarmproof.systems.compose.engine import Engine, EngineError, frames
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.node import Child, Delivery, Node, Result, State, Usage
+from swarmproof.targets.runtime.process import (
     KILL_WITHIN_S,
     LOG_NAME,
     STOP_WITHIN_S,
@@ -24,8 +26,6 @@ from swarmproof.runtime.process import (
     describe_log,
     log_tail,
 )
-from swarmproof.systems.compose import inspection, logs
-from swarmproof.systems.compose.engine import Engine, EngineError, frames
 
 POLL_S: Final = 0.05
 #: A busy engine takes seconds.
@@ -47,7 +47,7 @@ class RestartPolicy(NamedTuple):
 
 
 class Container:
-    """`runtime.process.ChildProcess` documents the members of `Node`. Compose creates it; `adopt` takes it over."""
+    """`targets.runtime.process.ChildProcess` documents the members of `Node`. Compose creates it; `adopt` takes it over."""
 
     def __init__(self, name: str, engine: Engine, directory: Path, policy: RestartPolicy) -> None:
         self.name, self.engine, self.directory = name, engine, directory

@@ -6,12 +6,12 @@ from contextlib import ExitStack, suppress
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from swarmproof.faults._recipes import Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of, not_running
 from swarmproof.faults.options import Option
-from swarmproof.stores import systems
+from swarmproof.faults.recipes import Recipe
 from swarmproof.systems.compose.container import Container
 from swarmproof.targets.base import Member
+from swarmproof.targets.stores import systems
 
 MIN_CPUS, MAX_CPUS = 0.01, 1024
 _DEFAULT_PERIOD_US, _MIN_QUOTA_US = 100_000, 1000

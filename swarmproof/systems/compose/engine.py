@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlencode
 
-from swarmproof.redaction import redact
-from swarmproof.runtime.errors import TargetError
+from swarmproof.core.redaction import redact
+from swarmproof.targets.runtime.errors import TargetError
 
 DEFAULT_HOST: Final = "unix:///var/run/docker.sock"
 CALL_WITHIN_S: Final = 60.0

@@ -7,7 +7,7 @@ import time
 from datetime import datetime
 from typing import Any, Final
 
-from swarmproof.redaction._logs import quote_output
+from swarmproof.core.redaction.logs import quote_output
 from swarmproof.systems.compose.container import Container
 from swarmproof.systems.compose.engine import EngineError
 from swarmproof.targets.base import _HealthCheck

@@ -13,9 +13,9 @@ from pathlib import Path, PurePath
 from signal import Signals
 from typing import Any, Final
 
-from swarmproof.runtime.node import Child, Delivery, Usage
 from swarmproof.systems.compose.engine import Engine, EngineError
 from swarmproof.targets.base import CONNECT_TIMEOUT_S, LOOPBACK
+from swarmproof.targets.runtime.node import Child, Delivery, Usage
 
 #: These forward every signal to their child.
 _INITS: Final = ("docker-init", "tini", "tini-static", "dumb-init", "catatonit")

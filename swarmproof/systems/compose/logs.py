@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from swarmproof.redaction import redact
+from swarmproof.core.redaction import redact
 
 _MAX_LINE_BYTES: Final = 1024 * 1024
 

@@ -3,14 +3,14 @@
 import time
 from collections.abc import Mapping
 
-from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
-from swarmproof.runtime.node import State
 from swarmproof.systems.compose.container import EXIT_REPORTED_WITHIN_S, POLL_S, Container
-from swarmproof.systems.compose.definition import Service
 from swarmproof.systems.compose.engine import EngineError
+from swarmproof.systems.compose.files.definition import Service
 from swarmproof.systems.compose.health import _describe_failure, _last_check, _run_check, check_is_starting
 from swarmproof.systems.compose.inspection import listeners, stays_open
 from swarmproof.targets.base import LOOPBACK, Member, _HealthCheck
+from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.node import State
 
 #: Without a health check or a port, a container is ready when it has run this long.
 RUNNING_FOR_S = 1.0

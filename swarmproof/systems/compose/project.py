@@ -8,19 +8,19 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.process import TAIL_LINES, describe_log, log_tail
 from swarmproof.systems.compose import logs
-from swarmproof.systems.compose._volumes import with_named_volumes
 from swarmproof.systems.compose.cleanup import RUN_LABEL
 from swarmproof.systems.compose.cli import Model, find_compose
 from swarmproof.systems.compose.container import POLL_S
-from swarmproof.systems.compose.definition import Definition
 from swarmproof.systems.compose.engine import Engine
-from swarmproof.systems.compose.isolation import copy_volume
-from swarmproof.systems.compose.mounts import archive
+from swarmproof.systems.compose.files.definition import Definition
+from swarmproof.systems.compose.files.isolation import copy_volume
+from swarmproof.systems.compose.files.mounts import archive
+from swarmproof.systems.compose.files.volumes import with_named_volumes
 from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import TAIL_LINES, describe_log, log_tail
 
 _SERVICE_LABEL = "com.docker.compose.service"
 

@@ -11,20 +11,20 @@ from collections.abc import Collection
 from contextlib import ExitStack
 from pathlib import Path
 
-from swarmproof.runtime._redirect_trial import why_unavailable
-from swarmproof.runtime.node import Node
-from swarmproof.runtime.ports import _withhold, free_ports
-from swarmproof.runtime.process import KILL_WITHIN_S, LOG_NAME
-from swarmproof.systems.compose import _routing, cleanup
-from swarmproof.systems.compose._startup import Startup
+from swarmproof.systems.compose import cleanup, routing
 from swarmproof.systems.compose.container import Container
-from swarmproof.systems.compose.definition import Definition, Service, _has_job_name
 from swarmproof.systems.compose.engine import find_engine
-from swarmproof.systems.compose.isolation import isolate, split_folders
+from swarmproof.systems.compose.files.definition import Definition, Service, _has_job_name
+from swarmproof.systems.compose.files.isolation import isolate, split_folders
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.network.control import ContainerNetwork
 from swarmproof.systems.compose.project import Project
+from swarmproof.systems.compose.startup import Startup
 from swarmproof.targets.base import LOOPBACK, Context, Target
+from swarmproof.targets.runtime.node import Node
+from swarmproof.targets.runtime.process import KILL_WITHIN_S, LOG_NAME
+from swarmproof.targets.runtime.sockets.ports import _withhold, free_ports
+from swarmproof.targets.runtime.sockets.redirect_trial import why_unavailable
 
 _IMPORT_ROOT = Path(__file__).parents[3]
 #: They go on a command line, and a file may publish ranges of thousands.
@@ -45,8 +45,8 @@ class Stack(Target):
         #: Whether the plan has any, so that the sidecars must work before the load starts.
         self.has_network_faults = False
         self._definition, self._around = definition, around
-        _routing.learn_ports_in_use(definition, self.engine)
-        self._routes = _routing.routes_of(definition)
+        routing.learn_ports_in_use(definition, self.engine)
+        self._routes = routing.routes_of(definition)
         _withhold(route.port for route in self._routes)
         self._held_ports = ExitStack()
         #: Set by a search for its runs: a JSON object of the images that it has built, by service.
@@ -68,23 +68,23 @@ class Stack(Target):
         self._cleanup = shlex.join([sys.executable, "-m", cleanup.__name__, *map(str, arguments)])
         self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
         self._exists = False
-        self.routes_in_effect: list[_routing.Route] = []
+        self.routes_in_effect: list[routing.Route] = []
 
     def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
-        self.guard._environment[_routing.PROJECT_VARIABLE] = self.project
+        self.guard._environment[routing.PROJECT_VARIABLE] = self.project
         if not (routes := [route for route in self._routes if route.port not in taken]):
             return
         self.routes_in_effect = routes
         if not (obstacle := why_unavailable()):
             ports = {instance: member.ports for instance, member in self.instances.items()}
-            self.guard._redirects += _routing.redirects_for(routes, ports)
+            self.guard._redirects += routing.redirects_for(routes, ports)
         if obstacle or has_outside_workers:
             why = obstacle or "it does not start the workers of --expect-workers"
-            for route in _routing.take_ports(routes, why, self._held_ports):
+            for route in routing.take_ports(routes, why, self._held_ports):
                 service = self._definition.services[route.service].instances[route.instance]
                 self._compose._publish(service, route.inner, route.protocol, route.port)
-        self.guard._environment |= _routing.proxy_exceptions()
-        for line in _routing.describe(routes):
+        self.guard._environment |= routing.proxy_exceptions()
+        for line in routing.describe(routes):
             self._around.say(line)
 
     def _routed_addresses(self) -> list[str]:

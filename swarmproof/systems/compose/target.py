@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping, Sequence
 
-from swarmproof.records._traffic import address_of
-from swarmproof.runtime.errors import TargetError
-from swarmproof.systems.compose._rollout import ComposeRollout
+from swarmproof.records.run.traffic import address_of
 from swarmproof.systems.compose.member import ContainerMember
+from swarmproof.systems.compose.rollout import ComposeRollout
 from swarmproof.systems.compose.stack import Stack
-from swarmproof.targets._rollouts import Rollout, Site, Version
 from swarmproof.targets.base import Member, MemberRow, Target
+from swarmproof.targets.rollouts import Rollout, Site, Version
+from swarmproof.targets.runtime.errors import TargetError
 
 
 class ServiceTarget(Target):

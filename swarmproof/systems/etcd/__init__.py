@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from swarmproof.stores.systems import CLIENT_LINKS_FIRST, CLOCK, COMPACTION, REPLICATED, Scheme, System
+from swarmproof.targets.stores.systems import CLIENT_LINKS_FIRST, CLOCK, COMPACTION, REPLICATED, Scheme, System
 
 ETCD = System(
     f"{__name__}.target:EtcdTarget",

@@ -16,10 +16,10 @@ from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.protocols.etcd import EtcdCodec
 from swarmproof.protocols.host import Host, format_address
 from swarmproof.protocols.kv import APPEND, ERROR, NOT_LEADER, WRITES, KvReply, KvRequest
-from swarmproof.stores.address import Login
 from swarmproof.systems.etcd.member import LOGIN_IS_DUE, member_at
 from swarmproof.systems.etcd.quota import guard_of
 from swarmproof.systems.etcd.store import FOLDER, TOO_FULL, key_prefix
+from swarmproof.targets.stores.address import Login
 from swarmproof.users.kv.cluster import Cluster, KvAnswer, KvSession, Node
 from swarmproof.users.kv.keys import MAX_APPENDED_BYTES
 from swarmproof.users.kv.raft import RaftKvClient

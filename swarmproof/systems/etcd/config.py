@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Literal
 
-from swarmproof.runtime.errors import TargetNotStarted
 from swarmproof.systems.etcd.target import STALE_AFTER_PAUSE_PAGE, fixed_for_pauses, installed
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.tables import (
     ClusterTable,
     OneThreeOrFive,

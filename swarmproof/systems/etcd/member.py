@@ -8,9 +8,9 @@ from gevent.lock import RLock
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.recording.servers_words import servers_words
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Node
 from swarmproof.systems.etcd.store import DEFAULT_QUOTA_BYTES, EtcdError, Gateway
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import Node
 
 ANSWER_WITHIN_S: Final = 3.0
 # A token expires, is lost when its member restarts, and is outdated by a change of permissions.

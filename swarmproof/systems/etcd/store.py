@@ -9,11 +9,11 @@ import re
 from base64 import b64decode, b64encode
 from typing import Any, Final
 
+from swarmproof.core.redaction import redact
 from swarmproof.protocols.etcd import DELETE_PATH, PUT_PATH, RANGE_PATH, STATUS_PATH
 from swarmproof.records.steps import advance
-from swarmproof.redaction import redact
-from swarmproof.stores.answering import Withheld
-from swarmproof.stores.store import Node, Preflight, Store
+from swarmproof.targets.stores.answering import Withheld
+from swarmproof.targets.stores.store import Node, Preflight, Store
 
 FOLDER: Final = "swarmproof/"
 # Beyond its quota etcd refuses everybody's writes until an operator steps in, so ours stop at this share of it.

@@ -11,14 +11,14 @@ import secrets
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.versions import ask_version
-from swarmproof.stores.advice import STALE_READ, Advice
 from swarmproof.systems.etcd.connection import EtcdConnection
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.runtime.versions import ask_version
 from swarmproof.targets.store_cluster import require_program
+from swarmproof.targets.stores.advice import STALE_READ, Advice
 
 PROGRAM = "etcd"
 PACKAGE = "etcd-server"

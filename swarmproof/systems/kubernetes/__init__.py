@@ -1,6 +1,6 @@
 """The Deployments and StatefulSets of one Kubernetes namespace as targets."""
 
-from swarmproof.stores.systems import PACKETS, PODS, System
+from swarmproof.targets.stores.systems import PACKETS, PODS, System
 
 KUBERNETES = System(
     table=f"{__name__}.config:KubernetesTable",

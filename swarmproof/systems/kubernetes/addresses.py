@@ -7,8 +7,8 @@ from enum import Enum
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from swarmproof._kubernetes import Object
 from swarmproof.systems.kubernetes.definition import tcp_ports
+from swarmproof.targets.kubernetes_api import Object
 
 _CONNECT_WITHIN_S: Final = 1.5
 _MAX_NODES: Final = 3

@@ -7,8 +7,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from swarmproof._kubernetes import ApiError, Cluster
-from swarmproof.runtime.errors import TargetError
+from swarmproof.targets.kubernetes_api import ApiError, Cluster
+from swarmproof.targets.runtime.errors import TargetError
 
 GONE_WITHIN_S: Final = 45.0
 _AGAIN_S: Final = 0.2

@@ -7,20 +7,21 @@ from weakref import WeakValueDictionary
 
 from pydantic import Field, PrivateAttr, model_validator
 
-from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, Permission
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.guard import Guard
-from swarmproof.systems.kubernetes import exposure, isolation, neighbours, preflight
+from swarmproof.systems.kubernetes import preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
+from swarmproof.systems.kubernetes.copying import exposure, isolation, neighbours
+from swarmproof.systems.kubernetes.copying.manifests import read_manifests, remember_secrets, title
+from swarmproof.systems.kubernetes.copying.metadata import Choices
+from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
-from swarmproof.systems.kubernetes.manifests import read_manifests, remember_secrets, title
-from swarmproof.systems.kubernetes.metadata import Choices
-from swarmproof.systems.kubernetes.names import Names
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
-from swarmproof.targets._rollouts import Version
 from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.kubernetes_api import ApiError, Cluster, Namespace, Object, Permission
+from swarmproof.targets.rollouts import Version
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.tables import Duration, PathText, TargetTableBase
 
 #: The tables of one namespace share a stack within each supervisor.

@@ -5,12 +5,12 @@ from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
-from swarmproof._kubernetes import Cluster, Object
 from swarmproof.core.listing import name_some
-from swarmproof.plan._literal_braces import choices
-from swarmproof.systems.kubernetes.manifests import tables_in, title
-from swarmproof.systems.kubernetes.metadata import Choices
+from swarmproof.running.plan.literal_braces import choices
+from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
+from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.kubernetes_api import Cluster, Object
 
 DEPLOYMENT: Final = "Deployment"
 STATEFUL_SET: Final = "StatefulSet"

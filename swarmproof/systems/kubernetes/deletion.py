@@ -4,14 +4,14 @@ import time
 from collections.abc import Sequence
 from typing import Final, cast
 
-from swarmproof._kubernetes import ApiError
-from swarmproof.faults._recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.faults.fault import _ENDED_EARLY, Fault, Injection, NoEffect, names_of
+from swarmproof.faults.recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.records.periods import show_s
-from swarmproof.stores.systems import PODS
 from swarmproof.systems.kubernetes.member import PodMember
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.targets.base import Member
+from swarmproof.targets.kubernetes_api import ApiError
+from swarmproof.targets.stores.systems import PODS
 
 #: A budget's status lags behind its pods, so a refusal is final only after this long.
 _BUDGET_LAG_S: Final = 2.0

@@ -4,17 +4,17 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from swarmproof._kubernetes import Namespace, Object, labels
-from swarmproof.plan.outside import addresses_in
-from swarmproof.records._traffic import address_of
-from swarmproof.redaction import redact
-from swarmproof.runtime.errors import TargetNotReady
-from swarmproof.systems.kubernetes import exposure
+from swarmproof.core.redaction import redact
+from swarmproof.records.run.traffic import address_of
+from swarmproof.running.plan.outside import addresses_in
 from swarmproof.systems.kubernetes.addresses import Answer, Way, balancer_hosts, resolved, try_all, ways_to
+from swarmproof.systems.kubernetes.copying import exposure
+from swarmproof.systems.kubernetes.copying.isolation import host_in
 from swarmproof.systems.kubernetes.definition import Definition, backends_of, has_tls, hosts_of, tcp_ports
-from swarmproof.systems.kubernetes.isolation import host_in
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.systems.kubernetes.workload import Workload
+from swarmproof.targets.kubernetes_api import Namespace, Object, labels
+from swarmproof.targets.runtime.errors import TargetNotReady
 
 #: The rules for a new Service take a moment to reach the nodes.
 REACHABLE_WITHIN_S: Final = 10.0

@@ -4,18 +4,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from swarmproof._kubernetes import Permission
-from swarmproof.faults._deploy_options import version_of
-from swarmproof.faults._variants import Variant
-from swarmproof.faults.schedule import FaultSpec
-from swarmproof.runtime.errors import TargetError
-from swarmproof.systems.kubernetes import rollout
+from swarmproof.faults.kinds.deploy_options import version_of
+from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.variants import Variant
 from swarmproof.systems.kubernetes.agent import container, needs
 from swarmproof.systems.kubernetes.agent.signals import Kill, Pause
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.deletion import Delete
-from swarmproof.targets._rollouts import shown_command
+from swarmproof.systems.kubernetes.deploys import rollout
 from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.kubernetes_api import Permission
+from swarmproof.targets.rollouts import shown_command
+from swarmproof.targets.runtime.errors import TargetError
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -3,12 +3,12 @@
 from collections.abc import Collection
 from pathlib import Path
 
-from swarmproof._kubernetes import Namespace, Object
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.process import describe_log
-from swarmproof.systems.kubernetes.events import Events
-from swarmproof.systems.kubernetes.logs import Logs
+from swarmproof.systems.kubernetes.monitoring.events import Events
+from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.targets.kubernetes_api import Namespace, Object
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.process import describe_log
 
 
 class Jobs:

@@ -4,7 +4,7 @@ import json
 import os
 from pathlib import Path
 
-from swarmproof._kubernetes import Cluster
+from swarmproof.targets.kubernetes_api import Cluster
 
 
 def environment_for(cluster: Cluster, namespace: str, file: Path) -> dict[str, str]:

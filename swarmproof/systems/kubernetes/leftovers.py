@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, NamedTuple
 
-from swarmproof._kubernetes import ApiError, Cluster, Namespace, Object, labels, registration
-from swarmproof.process_identity import process_namespace
-from swarmproof.runtime.errors import TargetError
-from swarmproof.systems.kubernetes import templates
+from swarmproof.core.process_identity import process_namespace
 from swarmproof.systems.kubernetes.agent.inside.lease import KILLED_AFTER_S, LEASE_S
 from swarmproof.systems.kubernetes.cleanup import remove_namespace
+from swarmproof.systems.kubernetes.deploys import templates
+from swarmproof.targets.kubernetes_api import ApiError, Cluster, Namespace, Object, labels, registration
+from swarmproof.targets.runtime.errors import TargetError
 
 #: Another machine's clock may be wrong, so its run has ended only if it also misses these renewals.
 _SILENT_FOR_S: Final = 3 * registration.RENEW_EVERY_S

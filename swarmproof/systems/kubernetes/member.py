@@ -6,11 +6,11 @@ from pathlib import Path
 from signal import Signals
 from typing import TYPE_CHECKING, NoReturn
 
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.node import Child, Delivery, Node, Result, State, Usage
-from swarmproof.runtime.process import LOG_NAME, TAIL_LINES, _last_lines
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.targets.base import Member
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.node import Child, Delivery, Node, Result, State, Usage
+from swarmproof.targets.runtime.process import LOG_NAME, TAIL_LINES, _last_lines
 
 if TYPE_CHECKING:
     from swarmproof.systems.kubernetes.workload import Workload

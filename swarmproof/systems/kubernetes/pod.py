@@ -5,8 +5,8 @@ from contextlib import suppress
 from signal import Signals
 from typing import Final, NamedTuple
 
-from swarmproof._kubernetes import Object
-from swarmproof.redaction import redact
+from swarmproof.core.redaction import redact
+from swarmproof.targets.kubernetes_api import Object
 
 #: Reasons for waiting that no retry cures.
 _HOPELESS: Final = frozenset({"InvalidImageName", "ErrImageNeverPull"})

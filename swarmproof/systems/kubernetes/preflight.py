@@ -4,14 +4,14 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from swarmproof._kubernetes import Permission, labels, registration
-from swarmproof.faults.commands import COMMAND
-from swarmproof.runtime.errors import TargetError
-from swarmproof.systems.kubernetes import isolation
+from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.systems.kubernetes.agent import needs
+from swarmproof.systems.kubernetes.copying import isolation
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.faults import FAULTS
 from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.kubernetes_api import Permission, labels, registration
+from swarmproof.targets.runtime.errors import TargetError
 
 _ROLES: Final = "deploy/kubernetes/ has a role with what swarmproof needs"
 _NAMESPACES: Final = [Permission(verb, "namespaces") for verb in ("create", "get", "delete")]

@@ -13,27 +13,28 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from swarmproof._kubernetes import ApiError, Object, labels
-from swarmproof._kubernetes.registration import Registration
-from swarmproof.fleet._startup import host_table
-from swarmproof.records._observations import Observation
-from swarmproof.records._service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
-from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.process import LOG_NAME
-from swarmproof.systems.kubernetes import cleanup, exposure, isolation, kubeconfig, preflight
+from swarmproof.load.fleet.startup import host_table
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
+from swarmproof.systems.kubernetes import cleanup, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
-from swarmproof.systems.kubernetes.changes import Changes
+from swarmproof.systems.kubernetes.copying import exposure, isolation
+from swarmproof.systems.kubernetes.copying.manifests import title
+from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
+from swarmproof.systems.kubernetes.deploys.changes import Changes
 from swarmproof.systems.kubernetes.entrances import Entrances
-from swarmproof.systems.kubernetes.events import Events, describe
 from swarmproof.systems.kubernetes.jobs import Jobs
-from swarmproof.systems.kubernetes.logs import Logs
-from swarmproof.systems.kubernetes.manifests import title
-from swarmproof.systems.kubernetes.names import Names
-from swarmproof.systems.kubernetes.usage import Meter
-from swarmproof.systems.kubernetes.watch import Watch
+from swarmproof.systems.kubernetes.monitoring.events import Events, describe
+from swarmproof.systems.kubernetes.monitoring.logs import Logs
+from swarmproof.systems.kubernetes.monitoring.usage import Meter
+from swarmproof.systems.kubernetes.monitoring.watch import Watch
 from swarmproof.systems.kubernetes.workload import POLL_S, Workload
 from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.kubernetes_api import ApiError, Object, labels
+from swarmproof.targets.kubernetes_api.registration import Registration
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.process import LOG_NAME
 
 _IMPORT_ROOT: Final = Path(__file__).parents[3]
 #: Without a readiness probe a pod is ready at once, even if it is about to crash.

@@ -2,12 +2,12 @@
 
 from collections.abc import Mapping, Sequence
 
-from swarmproof.runtime.errors import TargetError
+from swarmproof.systems.kubernetes.deploys.rollout import PodRollout
 from swarmproof.systems.kubernetes.member import PodMember
-from swarmproof.systems.kubernetes.rollout import PodRollout
 from swarmproof.systems.kubernetes.stack import Stack
-from swarmproof.targets._rollouts import Rollout, Site, Version
 from swarmproof.targets.base import Member, MemberRow, Target
+from swarmproof.targets.rollouts import Rollout, Site, Version
+from swarmproof.targets.runtime.errors import TargetError
 
 
 class WorkloadTarget(Target):

@@ -7,15 +7,15 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from swarmproof._kubernetes import Namespace, Object
-from swarmproof.runtime.errors import TargetError, TargetNotReady
-from swarmproof.runtime.process import describe_log
 from swarmproof.systems.kubernetes.definition import STATEFUL_SET, WorkloadSpec
-from swarmproof.systems.kubernetes.events import Events
-from swarmproof.systems.kubernetes.incidents import Incidents
-from swarmproof.systems.kubernetes.logs import Logs
 from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.monitoring.events import Events
+from swarmproof.systems.kubernetes.monitoring.incidents import Incidents
+from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.pod import Exit, Pod
+from swarmproof.targets.kubernetes_api import Namespace, Object
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady
+from swarmproof.targets.runtime.process import describe_log
 
 POLL_S: Final = 0.05
 #: A restarted pod has left its crash loop when it has run twice as long as before, within these limits.

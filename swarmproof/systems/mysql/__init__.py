@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.stores.options import ISOLATION, StoreOption
-from swarmproof.stores.systems import REPLICATED, Scheme, System
+from swarmproof.targets.stores.options import ISOLATION, StoreOption
+from swarmproof.targets.stores.systems import REPLICATED, Scheme, System
 
 # As in the URLs of SQLAlchemy. Other suffixes, such as +srv, change what a URL means.
 _DRIVERS = "pymysql|mysqldb|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cymysql"

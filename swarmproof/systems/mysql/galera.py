@@ -6,15 +6,15 @@ import uuid
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.advice import LOST_UPDATE, NOT_STORED, NOT_SYNCED, STALE_READ, Advice
-from swarmproof.stores.store import Node
 from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import INSTALLER, SERVER, MariaDbPrograms, options
 from swarmproof.systems.mysql.store import DATABASE, MySqlStore
 from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import Setting, StoreTarget, connected, require_library
+from swarmproof.targets.stores.advice import LOST_UPDATE, NOT_STORED, NOT_SYNCED, STALE_READ, Advice
+from swarmproof.targets.stores.store import Node
 
 # On a busy machine; they take five seconds each on a quiet one.
 INSTALLED_WITHIN_S: Final = 120.0

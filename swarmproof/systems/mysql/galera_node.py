@@ -4,15 +4,15 @@ import re
 import threading
 from typing import Any, Final
 
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.process import State
-from swarmproof.stores.store import Node, Store
 from swarmproof.systems.mysql.galera_programs import MariaDbPrograms
 from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.process import State
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.store import Node, Store
 
 # Whom the load comes as: an account that may do nothing but keep its own database.
 ROLE: Final = "swarmproof"

@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.programs import ServerPrograms, user_of
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.programs import ServerPrograms, user_of
 from swarmproof.targets.store_cluster import Setting, check_setting
 
 SERVER: Final = "mariadbd"

@@ -10,9 +10,9 @@ from contextlib import contextmanager, suppress
 from time import monotonic
 from typing import Any, Final
 
-from swarmproof.stores.accounts import NotCommitted, SqlStore
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Standing
+from swarmproof.targets.stores.accounts import NotCommitted, SqlStore
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import Standing
 
 #: A write needs a role that this process has seen at most so long ago.
 ROLE_VALID_S: Final = 0.1

@@ -3,16 +3,16 @@
 import re
 from typing import Final
 
-from swarmproof.stores.accounts import (
+from swarmproof.systems.mysql.roles import ignoring
+from swarmproof.systems.mysql.transactions import NO_SUCH_TABLE, MySqlTransactions
+from swarmproof.targets.stores.accounts import (
     OUR_COMMENT,
     TABLE,
     accounts_table,
     rows_removed,
     table_exists,
 )
-from swarmproof.stores.store import RUN_KEY_SUFFIX, Preflight
-from swarmproof.systems.mysql.roles import ignoring
-from swarmproof.systems.mysql.transactions import NO_SUCH_TABLE, MySqlTransactions
+from swarmproof.targets.stores.store import RUN_KEY_SUFFIX, Preflight
 
 # Bytes, so that nothing is compared as in some language, or without the spaces at its end.
 COLUMNS: Final = [("key", "varbinary(255)"), ("value", "longblob")]

@@ -8,10 +8,10 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Final, TypeVar
 
-from swarmproof.stores.accounts import ROWS, NotCommitted, accounts_table
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import NotDone
 from swarmproof.systems.mysql.roles import ROLE_VALID_S, MySqlRoles, ignoring
+from swarmproof.targets.stores.accounts import ROWS, NotCommitted, accounts_table
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import NotDone
 
 READ_WRITE: Final = "read-write"
 LOCKED: Final = "locked"

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any, Final
 
-from swarmproof.stores.store import Node
-from swarmproof.stores.tls import Tls, parse_switch
+from swarmproof.targets.stores.store import Node
+from swarmproof.targets.stores.tls import Tls, parse_switch
 
 CONNECT_WITHIN_S: Final = 10.0
 _YEAR_S: Final = 365 * 24 * 3600

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from swarmproof.stores.systems import CLOCK, REPLICATED, Scheme, System
+from swarmproof.targets.stores.systems import CLOCK, REPLICATED, Scheme, System
 
 NATS = System(
     f"{__name__}.target:NatsTarget",

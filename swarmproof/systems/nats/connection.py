@@ -9,9 +9,9 @@ from importlib.util import find_spec
 from typing import Any, Final, TypeVar
 
 from swarmproof.protocols.host import format_address
-from swarmproof.stores._tasks import abandon
-from swarmproof.stores.store import Node
-from swarmproof.stores.tls import parse_switch
+from swarmproof.targets.stores.store import Node
+from swarmproof.targets.stores.tasks import abandon
+from swarmproof.targets.stores.tls import parse_switch
 
 CONNECT_WITHIN_S: Final = 1.0
 # Without a timeout of its own an application has that of the library: a request that a dead server took with it is

@@ -12,8 +12,6 @@ import re
 from collections.abc import Callable
 from typing import Any, ClassVar, Final
 
-from swarmproof.stores.answering import Withheld
-from swarmproof.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, Store
 from swarmproof.systems.nats.buckets import BUCKET, Buckets, bucket_name, is_ours, limit_warnings
 from swarmproof.systems.nats.connection import (
     CONNECT_WITHIN_S,
@@ -22,6 +20,8 @@ from swarmproof.systems.nats.connection import (
     NatsSession,
     connect_options,
 )
+from swarmproof.targets.stores.answering import Withheld
+from swarmproof.targets.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, Store
 
 __all__ = ["BUCKET", "CONNECT_WITHIN_S", "MOST_ATTEMPTS", "USUAL_TIMEOUT_S", "NatsStore", "TooManyWriters"]
 

@@ -9,17 +9,13 @@ from collections.abc import Mapping, Sequence
 from http.client import HTTPConnection
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetNotReady, TargetNotStarted
-from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.versions import ask_version
-from swarmproof.stores.advice import NOT_SYNCED, STALE_READ, Advice
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.asyncio_store import LoneAsyncioStore
-from swarmproof.stores.store import Node
 from swarmproof.systems.nats.store import NatsStore
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.runtime.versions import ask_version
 from swarmproof.targets.store_cluster import (
     Setting,
     StoreTarget,
@@ -28,6 +24,10 @@ from swarmproof.targets.store_cluster import (
     require_library,
 )
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.advice import NOT_SYNCED, STALE_READ, Advice
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.asyncio_store import LoneAsyncioStore
+from swarmproof.targets.stores.store import Node
 
 PROGRAM: Final = "nats-server"
 INSTALL: Final = "apt install nats-server (Debian 13 or newer), or its makers' build from https://nats.io/download"

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.stores.systems import REPLICATED, System
 from swarmproof.systems.postgres import POSTGRES
+from swarmproof.targets.stores.systems import REPLICATED, System
 
 PATRONI = System(
     f"{__name__}.target:PatroniTarget",

@@ -6,15 +6,15 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.runtime.node import Node, NodeSpec
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.advice import LOST_WRITE, NOT_SYNCED, Advice
 from swarmproof.systems.etcd.target import find_etcd
 from swarmproof.systems.postgres.cluster import ACCESS, PostgresCluster
 from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
 from swarmproof.systems.postgres.target import NOTHING_UNSYNCED, WAITS_FOR_REPLICAS
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
+from swarmproof.targets.runtime.node import Node, NodeSpec
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import Setting, require_program
+from swarmproof.targets.stores.advice import LOST_WRITE, NOT_SYNCED, Advice
 
 PROGRAM: Final = "patroni"
 # Longer than with plain servers: replicas are copied from the primary, and roles are looked at in rounds.

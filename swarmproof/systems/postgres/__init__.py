@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.stores.options import ISOLATION
-from swarmproof.stores.systems import REPLICATED, Scheme, System
+from swarmproof.targets.stores.options import ISOLATION
+from swarmproof.targets.stores.systems import REPLICATED, Scheme, System
 
 _ASYNCPG_SSL = {
     ("ssl", mode): "sslmode" for mode in ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")

@@ -8,15 +8,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetError, TargetNotReady
-from swarmproof.runtime.process import State
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Node
 from swarmproof.systems.postgres import QUERY_URL
 from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady
+from swarmproof.targets.runtime.process import State
 from swarmproof.targets.store_cluster import (
     LOOK_AGAIN_S,
     Setting,
@@ -25,6 +23,8 @@ from swarmproof.targets.store_cluster import (
     connected,
     require_library,
 )
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import Node
 
 ROLE: Final = "swarmproof"
 FIRST_WRITE_WITHIN_S: Final = 15.0

@@ -13,10 +13,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from swarmproof.runtime.errors import TargetError
-from swarmproof.runtime.process import State
 from swarmproof.systems.postgres.node import SIGNAL, PostgresConnection, PostgresMember
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.process import State
 
 LOOK_EVERY_S: Final = 0.1
 GONE_AFTER_S: Final = 1.0

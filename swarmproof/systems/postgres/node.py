@@ -4,16 +4,16 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.runtime.errors import TargetError
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Node, Store
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.store_cluster import connected
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import Node, Store
 
 if TYPE_CHECKING:
     from swarmproof.systems.postgres.failover import Failover

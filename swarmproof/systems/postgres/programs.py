@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.programs import ServerPrograms, user_of
-from swarmproof.runtime.versions import require_version
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.programs import ServerPrograms, user_of
+from swarmproof.targets.runtime.versions import require_version
 
 SERVER: Final = "postgres"
 NEEDED: Final = (SERVER, "initdb", "pg_basebackup", "pg_rewind")

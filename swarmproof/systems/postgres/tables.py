@@ -2,15 +2,15 @@
 
 from typing import Any, Final
 
-from swarmproof.stores.accounts import (
+from swarmproof.systems.postgres.transactions import PostgresTransactions
+from swarmproof.targets.stores.accounts import (
     OUR_COMMENT,
     TABLE,
     accounts_table,
     rows_removed,
     table_exists,
 )
-from swarmproof.stores.store import RUN_KEY_SUFFIX, Preflight
-from swarmproof.systems.postgres.transactions import PostgresTransactions
+from swarmproof.targets.stores.store import RUN_KEY_SUFFIX, Preflight
 
 COLUMNS: Final = [("key", "text"), ("value", "text")]
 

@@ -6,14 +6,14 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.runtime.errors import TargetError, TargetNotStarted
-from swarmproof.stores.advice import LOST_UPDATE, LOST_WRITE, NOT_SYNCED, REPLICA_READ, Advice
 from swarmproof.systems.postgres.cluster import ACCESS, PostgresCluster
 from swarmproof.systems.postgres.failover import Failover
 from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
 from swarmproof.systems.postgres.programs import SERVER
 from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.store_cluster import Setting
+from swarmproof.targets.stores.advice import LOST_UPDATE, LOST_WRITE, NOT_SYNCED, REPLICA_READ, Advice
 
 PROGRAM_WITHIN_S: Final = 60.0
 #: With `local` or `off` no commit waits for a replica, whatever else is set.

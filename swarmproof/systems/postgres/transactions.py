@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from typing import Any, ClassVar, Final, TypeVar
 
-from swarmproof.stores.accounts import ROWS, NotCommitted, SqlStore, accounts_table
-from swarmproof.stores.store import NotDone
+from swarmproof.targets.stores.accounts import ROWS, NotCommitted, SqlStore, accounts_table
+from swarmproof.targets.stores.store import NotDone
 
 #: Whoever gets one may try again: serialization_failure and deadlock_detected.
 _LOST_TO_ANOTHER: Final = ("40001", "40P01")

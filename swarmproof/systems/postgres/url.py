@@ -3,9 +3,9 @@
 import ssl
 from typing import Any, Final
 
-from swarmproof.stores.store import Node
-from swarmproof.stores.tls import Tls
-from swarmproof.stores.url_check import refuse_unknown
+from swarmproof.targets.stores.store import Node
+from swarmproof.targets.stores.tls import Tls
+from swarmproof.targets.stores.url_check import refuse_unknown
 
 # The least that PostgreSQL's own library takes.
 LEAST_CONNECT_TIMEOUT_S: Final = 2

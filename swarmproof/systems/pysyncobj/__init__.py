@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from swarmproof.stores.systems import CLIENT_LINKS_FIRST, COMPACTION, FRAMES, REPLICATED, System
+from swarmproof.targets.stores.systems import CLIENT_LINKS_FIRST, COMPACTION, FRAMES, REPLICATED, System
 
 PYSYNCOBJ = System(
     f"{__name__}.target:PySyncObjTarget",

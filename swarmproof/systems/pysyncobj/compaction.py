@@ -7,9 +7,9 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmproof.faults.processes import Kill
-from swarmproof.stores.systems import COMPACTION
+from swarmproof.faults.kinds.processes import Kill
 from swarmproof.targets.base import Member
+from swarmproof.targets.stores.systems import COMPACTION
 
 # Where the stores here keep their dumps: PySyncObj, our own nodes, etcd; below the node's data directory.
 DUMPS = ("dump", "snapshot*", "member/snap/*.snap")

@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
-from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.ports import free_ports
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import require_library
 
 MODULE = "swarmproof.servers.controls.pysyncobj_kv"

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.stores.options import StoreOption
-from swarmproof.stores.systems import NAMESPACES, PACKETS, PEER_LINKS, REPLICATED, Scheme, System
+from swarmproof.targets.stores.options import StoreOption
+from swarmproof.targets.stores.systems import NAMESPACES, PACKETS, PEER_LINKS, REPLICATED, Scheme, System
 
 RABBITMQ = System(
     f"{__name__}.target:RabbitMqTarget",

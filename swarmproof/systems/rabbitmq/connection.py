@@ -8,7 +8,7 @@ import amqp
 from amqp.transport import SSLTransport
 
 from swarmproof.protocols.host import format_address
-from swarmproof.stores.store import Node
+from swarmproof.targets.stores.store import Node
 
 # The range of each numeric parameter. 0 is allowed, too: no heartbeats, or the default.
 _RANGES: Final = {

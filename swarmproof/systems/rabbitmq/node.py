@@ -11,12 +11,12 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import Final, NamedTuple
 
-from swarmproof.stores.store import Store
 from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.store import Store
 
 # Three Erlang machines start at the same time, and the second and third then join the first.
 BOOT_WITHIN_S: Final = 120.0

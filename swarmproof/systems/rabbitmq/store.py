@@ -8,8 +8,8 @@ A queue is classic, as RabbitMQ makes them, or with `quorum_queues` a quorum que
 
 from typing import Any, ClassVar, Final
 
-from swarmproof.stores.store import Node, Preflight, Store
 from swarmproof.systems.rabbitmq.registry import NO_DEAD_LETTERS, PERSISTENT, PREFIX, REGISTRY, UNUSED_MS, Registry
+from swarmproof.targets.stores.store import Node, Preflight, Store
 
 __all__ = ["ACCOUNT", "CONNECT_WITHIN_S", "PERSISTENT", "PREFIX", "UNUSED_MS", "RabbitMqStore"]
 

@@ -11,16 +11,16 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.node import Node, NodeSpec
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.advice import LOST_WRITE, Advice
 from swarmproof.systems.rabbitmq.node import ANSWERING, Leaderships, RabbitMqMember, erlang_name
 from swarmproof.systems.rabbitmq.store import ACCOUNT, PREFIX
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import KvUnavailable, NodeConnection
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.node import Node, NodeSpec
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library
+from swarmproof.targets.stores.advice import LOST_WRITE, Advice
 
 PROGRAM: Final = "rabbitmq-server"
 SBIN: Final = "/usr/sbin"  # not in the PATH of everybody

@@ -2,7 +2,15 @@
 
 from pathlib import Path
 
-from swarmproof.stores.systems import COMPACTION, DISK_FAULT_FILE, FRAMES, IN_FLIGHT, PEER_FRAMES, REPLICATED, System
+from swarmproof.targets.stores.systems import (
+    COMPACTION,
+    DISK_FAULT_FILE,
+    FRAMES,
+    IN_FLIGHT,
+    PEER_FRAMES,
+    REPLICATED,
+    System,
+)
 
 RAFT = System(
     f"{__name__}.target:RaftTarget",

@@ -5,11 +5,11 @@ import secrets
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from swarmproof.faults.storage import DISK_FAULTS_NAME
-from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.ports import free_ports
+from swarmproof.faults.kinds.storage import DISK_FAULTS_NAME
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, room_for
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+from swarmproof.targets.runtime.sockets.ports import free_ports
 
 STARTUP_LINE = re.compile(r"^raft listening on (\S+):(\d+)", re.MULTILINE)
 SECRET_BYTES = 32

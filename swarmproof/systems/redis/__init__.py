@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.stores.options import StoreOption
-from swarmproof.stores.systems import REPLICATED, Scheme, System
+from swarmproof.targets.stores.options import StoreOption
+from swarmproof.targets.stores.systems import REPLICATED, Scheme, System
 
 _WAIT_REPLICAS = StoreOption(
     "wait_replicas", 0, "Redis: replicas that must acknowledge each write (WAIT); 0: the primary alone", maximum=64

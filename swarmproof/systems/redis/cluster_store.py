@@ -6,8 +6,8 @@ that the faults hit. In any other cluster they spread over all shards (shards.py
 
 from typing import Any, Final
 
-from swarmproof.stores.store import Node, Standing
 from swarmproof.systems.redis.store import PREFIX, RedisStore
+from swarmproof.targets.stores.store import Node, Standing
 
 # CRC-16 of `swarmproof`, as Redis computes it.
 SLOT: Final = 6457

@@ -10,18 +10,18 @@ from contextlib import closing
 from itertools import product
 from typing import Any, ClassVar, Final
 
-from swarmproof.network.links import OTHERS, LinkPlan, link_name
-from swarmproof.runtime.errors import TargetNotReady
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Node
-from swarmproof.stores.systems import CLOCK
 from swarmproof.systems.redis.cluster_store import RedisClusterStore
 from swarmproof.systems.redis.sentinel_target import Companion
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import CONFIGURATION, RedisConnection, RedisMember, RedisTarget, find_redis
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
 from swarmproof.targets.cluster import ClusterMember
+from swarmproof.targets.network.links import OTHERS, LinkPlan, link_name
+from swarmproof.targets.runtime.errors import TargetNotReady
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import Node
+from swarmproof.targets.stores.systems import CLOCK
 
 # A node that is silent for so long is replaced. The default is 15 s.
 NODE_TIMEOUT_MS: Final = 2000

@@ -14,8 +14,8 @@ from redis.connection import parse_url
 from redis.exceptions import ResponseError
 from redis.retry import Retry
 
-from swarmproof.stores.store import Node
-from swarmproof.stores.tls import Tls, parse_switch
+from swarmproof.targets.stores.store import Node
+from swarmproof.targets.stores.tls import Tls, parse_switch
 
 CONNECT_WITHIN_S: Final = 1.0
 _MINIMA: Final = {"db": 0, "socket_timeout": 0.002, "socket_connect_timeout": 0.002, "health_check_interval": 0}

@@ -14,9 +14,9 @@ from redis.exceptions import NoPermissionError, ResponseError
 
 from swarmproof.protocols.host import format_address
 from swarmproof.records.steps import advance
-from swarmproof.stores.answering import Withheld
-from swarmproof.stores.store import RUN_KEY_SUFFIX
 from swarmproof.systems.redis.connection import address_of, info, refuse_key_proxy, replication_of, text_of
+from swarmproof.targets.stores.answering import Withheld
+from swarmproof.targets.stores.store import RUN_KEY_SUFFIX
 
 STOP_AT: Final = 0.9
 # Memory is checked again after this time, or after this share of the free room was written: other processes write too.

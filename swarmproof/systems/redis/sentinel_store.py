@@ -3,8 +3,8 @@
 from typing import Any
 
 from swarmproof.protocols.host import format_address
-from swarmproof.stores.store import Node, Preflight, Standing
 from swarmproof.systems.redis.store import RedisStore
+from swarmproof.targets.stores.store import Node, Preflight, Standing
 
 
 class RedisSentinelStore(RedisStore):

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.store import Node
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.store import Node
 
 if TYPE_CHECKING:
     from swarmproof.systems.redis.target import RedisTarget

@@ -8,8 +8,8 @@ from typing import Any, Final
 from redis.exceptions import AuthenticationError, NoPermissionError, RedisError
 
 from swarmproof.protocols.host import format_address, parse_addresses
-from swarmproof.stores.store import Node
 from swarmproof.systems.redis.connection import CONNECT_WITHIN_S, info, open_connection, text_of
+from swarmproof.targets.stores.store import Node
 
 PORT: Final = 26379
 #: The example in the error message for an invalid list of addresses.

@@ -12,8 +12,8 @@ from redis.crc import key_slot
 from redis.exceptions import AskError, MovedError, RedisError, ResponseError
 
 from swarmproof.protocols.host import format_address
-from swarmproof.stores.store import Node
 from swarmproof.systems.redis.connection import NotSent, address_of, open_connection, text_of
+from swarmproof.targets.stores.store import Node
 
 MAX_REDIRECTS: Final = 5
 # A node that did not answer is asked for the slots last, for so long.

@@ -17,9 +17,9 @@ from contextlib import ExitStack, closing
 from typing import Any, ClassVar, Final
 
 from swarmproof.protocols.host import format_address
-from swarmproof.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, Store
-from swarmproof.stores.tls import parse_switch
-from swarmproof.stores.url_check import refuse_unknown
+from swarmproof.targets.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, Store
+from swarmproof.targets.stores.tls import parse_switch
+from swarmproof.targets.stores.url_check import refuse_unknown
 
 # A replica answers a WAIT within milliseconds; the client's own timeout must not come first.
 SHARE_OF_TIMEOUT: Final = 0.5

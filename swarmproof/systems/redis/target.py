@@ -6,15 +6,15 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
-from swarmproof.runtime.versions import require_version
-from swarmproof.stores.advice import LOST_WRITE, NOT_STORED, NOT_SYNCED, Advice
 from swarmproof.systems.redis.sentinel_target import MASTER, SentinelTarget, common_lines
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.targets.base import LOOPBACK, Target
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.runtime.versions import require_version
 from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library, require_program
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.advice import LOST_WRITE, NOT_STORED, NOT_SYNCED, Advice
 
 PROGRAM: Final = "redis-server"
 VALKEY: Final = "valkey-server"  # the same with another name, on systems that have no Redis any more

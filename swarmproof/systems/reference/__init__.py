@@ -3,7 +3,7 @@
 from functools import partial
 from pathlib import Path
 
-from swarmproof.stores.systems import CLOCK, FRAMES, Scheme, System
+from swarmproof.targets.stores.systems import CLOCK, FRAMES, Scheme, System
 
 _server = partial(
     System, table=f"{__name__}.config:ServerTable", capabilities={CLOCK}, plans=Path(__file__).with_name("plans")

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from swarmproof.records.performance_report import (
+from swarmproof.records.measurements.performance_report import (
     PERCENTILE_METHOD,
     PerformanceReport,
     PerformanceReportError,

@@ -11,9 +11,9 @@ from typing import Any, ClassVar, Final
 
 from swarmproof.faults.fault import Fault, Injection, NoEffect, names_of
 from swarmproof.faults.options import Option
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.reference.target import RPC_ERRORS_NAME
 from swarmproof.targets.base import LOOPBACK, Member
+from swarmproof.targets.runtime.errors import TargetError
 
 ANSWER_WITHIN_S: Final = 2.0
 ADMIN_LINE = re.compile(r"admin_listening\b.*?address=\S+?:(\d+)")

@@ -16,7 +16,7 @@ from swarmproof.protocols.structures import (
     decode_reply,
     encode_request,
 )
-from swarmproof.stores.store import Node, NotDone, Standing, Store
+from swarmproof.targets.stores.store import Node, NotDone, Standing, Store
 
 RECEIVE_BYTES: Final = 65_536
 

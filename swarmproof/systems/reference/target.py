@@ -3,10 +3,6 @@
 import re
 from collections.abc import Collection, Mapping, Sequence
 
-from swarmproof.network.links import CLIENTS, LinkPlan, link_name
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.own_python import own_environment, own_program
-from swarmproof.runtime.ports import free_ports, is_free, require_free
 from swarmproof.targets.base import (
     LOOPBACK,
     READY_WITHIN_S,
@@ -18,6 +14,10 @@ from swarmproof.targets.base import (
     room_for,
 )
 from swarmproof.targets.clocks import give_clocks
+from swarmproof.targets.network.links import CLIENTS, LinkPlan, link_name
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+from swarmproof.targets.runtime.sockets.ports import free_ports, is_free, require_free
 
 # In the folder of a websocket_rpc server: while it is there, calls are answered with errors.
 RPC_ERRORS_NAME = "rpc-errors"

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from swarmproof.stores.options import StoreOption
-from swarmproof.stores.systems import REPLICATED, Scheme, System
+from swarmproof.targets.stores.options import StoreOption
+from swarmproof.targets.stores.systems import REPLICATED, Scheme, System
 
 ZOOKEEPER = System(
     f"{__name__}.target:ZooKeeperTarget",

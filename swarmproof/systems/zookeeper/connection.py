@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from swarmproof.protocols.host import format_address
-from swarmproof.stores.store import Node
+from swarmproof.targets.stores.store import Node
 
 # After as much silence a session is lost. Servers grant 2 to 20 of their ticks.
 SESSION_S: Final = 4.0

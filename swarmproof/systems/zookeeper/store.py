@@ -17,8 +17,6 @@ from typing import Any, ClassVar, Final
 from urllib.parse import quote
 
 from swarmproof.records.steps import tracked
-from swarmproof.stores.answering import Withheld
-from swarmproof.stores.store import Node, Preflight, Standing, Store
 from swarmproof.systems.zookeeper.connection import (
     ANSWER_BYTES,
     CONNECT_WITHIN_S,
@@ -27,6 +25,8 @@ from swarmproof.systems.zookeeper.connection import (
     open_session,
     server_status,
 )
+from swarmproof.targets.stores.answering import Withheld
+from swarmproof.targets.stores.store import Node, Preflight, Standing, Store
 
 __all__ = ["ANSWER_BYTES", "CONNECT_WITHIN_S", "ROOT", "SESSION_S", "ZooKeeperStore", "standing_of"]
 

@@ -7,16 +7,16 @@ from itertools import permutations
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.network.links import LinkPlan, link_name
-from swarmproof.runtime.errors import TargetNotStarted
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores.advice import NOT_SYNCED, STALE_READ, Advice
 from swarmproof.systems.zookeeper.store import ZooKeeperStore, standing_of
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import KvUnavailable, NodeConnection, NodeStatus
+from swarmproof.targets.network.links import LinkPlan, link_name
+from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library
 from swarmproof.targets.store_connection import StoreConnection
+from swarmproof.targets.stores.advice import NOT_SYNCED, STALE_READ, Advice
 
 JAVA: Final = "java"
 LIBRARY: Final = Path("/usr/share/java/zookeeper.jar")

@@ -6,6 +6,7 @@ from typing import Any, ClassVar, Final
 
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.counterexamples.losses import OVERWRITTEN
+from swarmproof.judge.data.loss_checks import with_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
 from swarmproof.judge.foreign.models import (
@@ -13,11 +14,10 @@ from swarmproof.judge.foreign.models import (
     initial_number,
     values_read,
 )
-from swarmproof.judge.loss_checks import with_durability
 from swarmproof.judge.models.answers import Answers, as_said, judged_apart, rounding
-from swarmproof.judge.transactions._contention import with_contention
+from swarmproof.judge.transactions.contention import with_contention
 from swarmproof.judge.verdict import Check, plural
-from swarmproof.records.operations import OK, HistoryError
+from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.workloads.bank import losses as lost_transfers
 
 #: What a bank can promise, from strong to weak.

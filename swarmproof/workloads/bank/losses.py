@@ -8,11 +8,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
+from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.loss_counts import NAME, FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.models.answers import Answers, as_said, rounding
 from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.operations import FAIL, OK
+from swarmproof.records.histories.operations import FAIL, OK
 
 #: Combinations of unanswered transfers that are tried for one final read: about a second.
 MAX_STEPS: Final = 200_000

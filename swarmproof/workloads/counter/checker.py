@@ -12,17 +12,17 @@ from itertools import accumulate
 from typing import Any
 
 from swarmproof.judge.checker import Asked
+from swarmproof.judge.data.loss_checks import SessionlessChecker, check_totals
+from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
 from swarmproof.judge.foreign.models import (
     initial_number,
 )
-from swarmproof.judge.loss_checks import SessionlessChecker, check_totals
-from swarmproof.judge.loss_counts import FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.models.answers import Answers, as_said, by_key, rounding, with_keys
 from swarmproof.judge.verdict import Check, grouped, plural
-from swarmproof.records.operations import FAIL, OK, HistoryError
-from swarmproof.workloads.counter._exact_sums import doubtful_reads
+from swarmproof.records.histories.operations import FAIL, OK, HistoryError
+from swarmproof.workloads.counter.exact_sums import doubtful_reads
 
 
 def check(events: Sequence[Event], initial: float = 0, *, monotonic: bool = True, start_ns: int | None = None) -> Check:

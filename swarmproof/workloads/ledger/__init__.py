@@ -3,13 +3,13 @@
 from typing import Final
 
 from swarmproof.judge.claims import NO_LOST_WRITES
-from swarmproof.records.ledgers import LEDGER, NOT_WRITES
+from swarmproof.records.histories.ledgers import LEDGER, NOT_WRITES
 from swarmproof.records.workloads import WorkloadSpec
 
 NAME: Final = LEDGER
 WORKLOAD: Final = WorkloadSpec(
     tasks=None,
-    checker=f"{__name__}.checker:LedgerChecker",
+    checker=f"{__name__}.checking.checker:LedgerChecker",
     claims={NO_LOST_WRITES: (LEDGER,)},
     reads=NOT_WRITES,
     pack=f"{__name__}.history:ledgers_in",

@@ -11,9 +11,8 @@ import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import Ints, _EventStream
-from swarmproof.records._entry_values import Values
-from swarmproof.records._formats import LEDGER_FORMAT
-from swarmproof.records.ledgers import (
+from swarmproof.records.histories.entry_values import Values
+from swarmproof.records.histories.ledgers import (
     _CHANGE,
     _DELETE,
     _RESOURCE,
@@ -31,10 +30,11 @@ from swarmproof.records.ledgers import (
     Reading,
     as_text,
 )
-from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.records.storage.formats import LEDGER_FORMAT
 
 if TYPE_CHECKING:
-    from swarmproof.workloads.ledger._resource_history import ResourceFacts
+    from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
 
 ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
@@ -212,7 +212,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
     else:
         ledger.problem = "the record of the final read is incomplete"
     if by_kind[_RESOURCE]:
-        from swarmproof.workloads.ledger._resource_history import narrow  # it imports this module
+        from swarmproof.workloads.ledger.checking.resource_history import narrow  # it imports this module
 
         ledger._resource = narrow(ledger, by_kind[_RESOURCE])
 

@@ -7,20 +7,20 @@ from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Any, Final
 
-from swarmproof.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
-from swarmproof.locust_adapter.frames import is_rerun
-from swarmproof.protocols._grpc import Code
-from swarmproof.records._entry_values import Values, values_of
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.load.locust_adapter.frames import is_rerun
+from swarmproof.protocols.grpc import Code
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.records.histories.entry_values import Values, values_of
 from swarmproof.records.recorder import recorder
-from swarmproof.redaction import redact
-from swarmproof.workloads.ledger._edits import Edit
-from swarmproof.workloads.ledger._read_times import follow_requests, read_began
-from swarmproof.workloads.ledger.attempts import _GRPC_OK, Statuses, _status_name
-from swarmproof.workloads.ledger.observers import observe_from_test_start
-from swarmproof.workloads.ledger.read_client import PROTOCOL_SCHEMES, check_user_class
-from swarmproof.workloads.ledger.reading import LedgerFinalReader, register
-from swarmproof.workloads.ledger.write import Write, Writer, _key_text
+from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, check_user_class
+from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
+from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register
+from swarmproof.workloads.ledger.recording.attempts import _GRPC_OK, Statuses, _status_name
+from swarmproof.workloads.ledger.recording.edits import Edit
+from swarmproof.workloads.ledger.recording.observers import observe_from_test_start
+from swarmproof.workloads.ledger.recording.write import Write, Writer, _key_text
 
 MAX_NAME_LENGTH: Final = 64
 _SCHEMES: Final = ("http://", "https://", "grpc://", "grpcs://", *PROTOCOL_SCHEMES)

@@ -8,20 +8,20 @@ import numpy as np
 
 from swarmproof.judge.checker import Asked, Checker, completed, examined_of
 from swarmproof.judge.claims import NO_LOST_WRITES
+from swarmproof.judge.data.loss_checks import unless_late
+from swarmproof.judge.data.loss_counts import NAME as DURABILITY
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_mixed_transactions,
     steps_in,
     with_whole_steps,
 )
-from swarmproof.judge.loss_checks import unless_late
-from swarmproof.judge.loss_counts import NAME as DURABILITY
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions import check as isolation
 from swarmproof.judge.transactions.columns import STATUS_OK, Transactions, read_transactions
 from swarmproof.judge.transactions.isolation import judge_transactions
 from swarmproof.judge.verdict import UNKNOWN, Check
-from swarmproof.records.operations import OK
+from swarmproof.records.histories.operations import OK
 from swarmproof.workloads.list_append import losses as lost_appends
 
 

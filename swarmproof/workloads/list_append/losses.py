@@ -10,8 +10,8 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses
 from swarmproof.judge.foreign.events import mixed
-from swarmproof.judge.loss_counts import NAME, FinalReads, Losses
 from swarmproof.judge.transactions.columns import STATUS_OK, Ints, Transactions
 from swarmproof.judge.transactions.explain import shown
 from swarmproof.judge.transactions.versions import appended_twice

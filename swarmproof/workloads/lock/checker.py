@@ -5,7 +5,7 @@ nothing, a token, or ``{"token": 5, "lease_s": 2.0}`` with one of these or both.
 lease, counted from the call. A client that is paused may then write without having the lock. So tokens must rise, and
 the resource must refuse old ones. With a token, ``"expires": false`` says that there is no lease. If nothing is said,
 holds that overlap prove nothing either way. A lock that nobody asked for while it was held has not been
-tested. `_refusals` judges the acquires that were refused.
+tested. `refusals` judges the acquires that were refused.
 """
 
 from bisect import bisect_left, bisect_right
@@ -18,13 +18,13 @@ from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checker import Asked, Checker
+from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
-from swarmproof.judge.loss_counts import end_ns
 from swarmproof.judge.models.answers import Answers, Sum, by_key, judged_apart
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
-from swarmproof.records.operations import FAIL, OK, HistoryError
-from swarmproof.workloads.lock._refusals import Grant, check_refusals, is_refusal
+from swarmproof.records.histories.operations import FAIL, OK, HistoryError
+from swarmproof.workloads.lock.refusals import Grant, check_refusals, is_refusal
 
 _OPERATIONS: Final = ("acquire", "release", "write", "read")
 _UNCONTENDED: Final = "no client asked for the lock while another held it, so exclusion was not tested"

@@ -12,17 +12,17 @@ from itertools import pairwise
 from typing import Any
 
 from swarmproof.judge.checker import Asked, Checker
+from swarmproof.judge.data.loss_checks import with_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_steps,
     steps_in,
     with_whole_steps,
 )
-from swarmproof.judge.loss_checks import with_durability
 from swarmproof.judge.models.answers import Answers, judged_apart
-from swarmproof.judge.transactions._contention import with_contention
+from swarmproof.judge.transactions.contention import with_contention
 from swarmproof.judge.verdict import Check, plural
-from swarmproof.records.operations import FAIL, OK, HistoryError
+from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.registers import losses as lost_registers
 
 

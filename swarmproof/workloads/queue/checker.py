@@ -14,14 +14,14 @@ from typing import Any, Final
 
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES
+from swarmproof.judge.data.loss_checks import merged
+from swarmproof.judge.data.loss_counts import Losses, end_ns
 from swarmproof.judge.foreign.error_names import EMPTY, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event, mixed
 from swarmproof.judge.foreign.independent import with_keys_unpacked
-from swarmproof.judge.loss_checks import merged
-from swarmproof.judge.loss_counts import Losses, end_ns
 from swarmproof.judge.models.answers import Answers, by_key, judged_apart
 from swarmproof.judge.verdict import INVALID, VALID, Check, grouped, plural
-from swarmproof.records.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.workloads.queue import RECEIVES
 from swarmproof.workloads.sets.checker import element
 

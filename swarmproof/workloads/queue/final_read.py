@@ -6,8 +6,8 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.records.history import history_of
-from swarmproof.records.operations import OK
+from swarmproof.records.histories.history import history_of
+from swarmproof.records.histories.operations import OK
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
 from swarmproof.users.kv import final_reads

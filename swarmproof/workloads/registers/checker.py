@@ -6,17 +6,17 @@ from functools import partial
 from typing import Any
 
 from swarmproof.judge.checker import Asked, Checker
+from swarmproof.judge.data.loss_checks import with_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_mixed_transactions,
     initial_number,
     with_whole_steps,
 )
-from swarmproof.judge.loss_checks import with_durability
 from swarmproof.judge.transactions import check as isolation
 from swarmproof.judge.transactions.isolation import judge_registers
 from swarmproof.judge.verdict import Check
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.histories.operations import HistoryError
 from swarmproof.workloads.registers import losses as lost_registers
 
 

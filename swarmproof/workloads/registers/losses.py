@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Any, Final
 
+from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses, end_ns
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.judge.loss_counts import NAME, FinalReads, Losses, end_ns
 from swarmproof.judge.models.answers import Answers
 from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.operations import FAIL, OK
+from swarmproof.records.histories.operations import FAIL, OK
 
 _CALL: Final = attrgetter("event.call_ns")
 _ALIVE: Final = attrgetter("alive_ns")

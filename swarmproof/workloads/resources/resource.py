@@ -7,15 +7,15 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from typing import Any
 
-from swarmproof.records._entry_values import MAX_FIELDS
+from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.ledger.ledger import Ledger, _check_function
-from swarmproof.workloads.resources._clients import WATCHERS, watch_clients
-from swarmproof.workloads.resources._declaration import Declaration
-from swarmproof.workloads.resources._documents import token
-from swarmproof.workloads.resources._final_steps import ResourceProofs, register
-from swarmproof.workloads.resources._logins import mail
-from swarmproof.workloads.resources._observer import Observer
-from swarmproof.workloads.resources._routes import Routes
+from swarmproof.workloads.resources.clients import WATCHERS, watch_clients
+from swarmproof.workloads.resources.declaration import Declaration
+from swarmproof.workloads.resources.documents import token
+from swarmproof.workloads.resources.final_steps import ResourceProofs, register
+from swarmproof.workloads.resources.logins import mail
+from swarmproof.workloads.resources.observer import Observer
+from swarmproof.workloads.resources.routes import Routes
 
 
 class Resource:

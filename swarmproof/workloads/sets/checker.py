@@ -13,16 +13,16 @@ from typing import Any, Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.judge.checker import Asked
+from swarmproof.judge.data.loss_checks import SessionlessChecker, check_totals
+from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, last_acknowledged
 from swarmproof.judge.foreign.events import Event, is_pair, mixed
 from swarmproof.judge.foreign.models import (
     values_read,
 )
-from swarmproof.judge.loss_checks import SessionlessChecker, check_totals
-from swarmproof.judge.loss_counts import FinalReads, Losses, end_ns, last_acknowledged
 from swarmproof.judge.models.answers import Answers, with_keys
 from swarmproof.judge.verdict import Check, plural
-from swarmproof.records.operations import FAIL, OK, HistoryError
-from swarmproof.records.values import Distinct, canonical
+from swarmproof.records.histories.operations import FAIL, OK, HistoryError
+from swarmproof.records.storage.values import Distinct, canonical
 
 _ADD_ONCE: Final = "add each element only once, for example from self.client.new_id()"
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from swarmproof.network.proxy.link import Link
-from swarmproof.network.proxy.loop import Loop
-from swarmproof.network.proxy.toxics import Direction, parse_toxics
+from swarmproof.targets.network.proxy.link import Link
+from swarmproof.targets.network.proxy.loop import Loop
+from swarmproof.targets.network.proxy.toxics import Direction, parse_toxics
 from tests.processes import CONDITION_DEADLINE_S
 
 

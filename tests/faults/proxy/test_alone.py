@@ -10,12 +10,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from swarmproof.network.proxy.alone import resolve, serve_alone
-from swarmproof.network.proxy.toxics import ToxicMistake
+from swarmproof.targets.network.proxy.alone import resolve, serve_alone
+from swarmproof.targets.network.proxy.toxics import ToxicMistake
 from tests.faults.proxy.conftest import EchoServer, receive
 from tests.processes import ROOT, Process, wait_until
 
-COMMAND = [sys.executable, "-m", "swarmproof.cli", "proxy"]
+COMMAND = [sys.executable, "-m", "swarmproof.commands.cli", "proxy"]
 
 
 def test_it_stands_between_a_client_and_a_server(echo: EchoServer) -> None:
@@ -105,7 +105,7 @@ def clients_of(port: int, number: int) -> Iterator[socket.socket]:
 def test_a_client_for_whom_there_is_no_descriptor_ends_alone(echo: EchoServer) -> None:
     few = 24
     limited = f"import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({few}, {few}))"
-    script = f"{limited}; from swarmproof.cli import main; main()"
+    script = f"{limited}; from swarmproof.commands.cli import main; main()"
     upstream = f"127.0.0.1:{echo.address[1]}"
     process = Process([sys.executable, "-c", script, "proxy", "--listen", "127.0.0.1:0", "--upstream", upstream])
     clients: list[socket.socket] = []

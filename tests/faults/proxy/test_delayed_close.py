@@ -4,9 +4,9 @@ import socket
 import time
 from contextlib import closing
 
-from swarmproof.network.proxy.link import Link
-from swarmproof.network.proxy.loop import Loop
-from swarmproof.network.proxy.toxics import parse_toxic
+from swarmproof.targets.network.proxy.link import Link
+from swarmproof.targets.network.proxy.loop import Loop
+from swarmproof.targets.network.proxy.toxics import parse_toxic
 
 
 def test_the_close_is_delivered_when_the_latency_is_removed() -> None:

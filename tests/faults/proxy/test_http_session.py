@@ -11,10 +11,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.network.proxy import _http_framing as framing
-from swarmproof.network.proxy._http_session import HttpSession
-from swarmproof.network.proxy.toxics import ToxicMistake
-from swarmproof.network.proxy.toxics._http import ActiveRule, split_http
+from swarmproof.targets.network.proxy import http_framing as framing
+from swarmproof.targets.network.proxy.http_session import HttpSession
+from swarmproof.targets.network.proxy.toxics import ToxicMistake
+from swarmproof.targets.network.proxy.toxics.http import ActiveRule, split_http
 
 QUICK = settings(max_examples=80, derandomize=True, deadline=None, database=None)
 GET = b"GET /bad HTTP/1.1\r\nHost: a\r\n\r\n"

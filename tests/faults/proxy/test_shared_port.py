@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.network.links import OTHERS, LinkControl, LinkPlan, link_name
-from swarmproof.runtime.guard import Guard
-from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.process import ChildProcess
 from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.network.links import OTHERS, LinkControl, LinkPlan, link_name
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.process import ChildProcess
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.faults.proxy.conftest import EchoServer
 from tests.processes import wait_until
 

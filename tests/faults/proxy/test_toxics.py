@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.network.proxy.toxics import TOXICS, Toxic, ToxicMistake, needs_frames, parse_bytes, parse_toxics
+from swarmproof.targets.network.proxy.toxics import TOXICS, Toxic, ToxicMistake, needs_frames, parse_bytes, parse_toxics
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from typing import Any
 
 import requests
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import LAUNCHER, wait_until
 
 SCENARIO = str(Path(__file__).with_name("guard_scenario.py"))

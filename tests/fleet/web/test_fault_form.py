@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from swarmproof.records.faults import read_faults
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.browser import WITHIN_MS, chromium, keep
 from tests.components import require

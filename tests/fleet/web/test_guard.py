@@ -15,8 +15,8 @@ from werkzeug.test import EnvironBuilder
 from werkzeug.wrappers import Request
 
 from swarmproof import locustfiles
-from swarmproof._web_guard.origins import metrics_problem, problem
-from swarmproof.runtime.ports import free_ports
+from swarmproof.load.web_guard.origins import metrics_problem, problem
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.certificates import make_certificates
 from tests.components import require
 from tests.fleet.web.guarded_ui import LOCUST, RUN, SCENARIO, Ui, guarded_ui, listens

@@ -11,7 +11,7 @@ from threading import Thread
 import pytest
 from playwright.sync_api import Page, expect
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests import browser
 from tests.components import require
 from tests.fleet.web.guarded_ui import LOCUST, RUN, Ui, guarded_ui, listens

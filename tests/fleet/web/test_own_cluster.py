@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from swarmproof.plan.toml import dump_toml
+from swarmproof.running.plan.toml import dump_toml
 from tests.browser import WITHIN_MS, chromium, keep
 from tests.fleet.web.test_page import answers
 from tests.leftovers import Command

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import Page, expect
 
-from swarmproof.records.faults import FaultRecord, read_faults
+from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.browser import chromium, keep, nameless, too_faint
 from tests.leftovers import Command, await_nothing_left

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 import requests
 
-from swarmproof.records._observations import read_observations
-from swarmproof.records._run_info import read_run_info
+from swarmproof.records.run.observations import read_observations
+from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.test_conclusions import started
 from tests.fleet.web.guarded_ui import listens
 from tests.processes import wait_until

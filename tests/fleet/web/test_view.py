@@ -8,19 +8,19 @@ from typing import Any
 import pytest
 from locust.stats import StatsError
 
-from swarmproof.fleet._load.abort_thresholds import WORKERS_LAG_S
-from swarmproof.fleet._monitoring.live_charts import MAX_POINTS
-from swarmproof.fleet._monitoring.live_run import NO_SUPERVISOR, Live, Status
-from swarmproof.fleet._monitoring.live_verdict import standing
-from swarmproof.fleet.web.routes import BadRequest, carry_out
-from swarmproof.fleet.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
-from swarmproof.fleet.web.view import view
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.records.leadership import Leader, append_leader
-from swarmproof.records.progress import ProgressWriter
+from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
+from swarmproof.load.fleet.monitoring.live_charts import MAX_POINTS
+from swarmproof.load.fleet.monitoring.live_run import NO_SUPERVISOR, Live, Status
+from swarmproof.load.fleet.monitoring.live_verdict import standing
+from swarmproof.load.fleet.web.routes import BadRequest, carry_out
+from swarmproof.load.fleet.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
+from swarmproof.load.fleet.web.view import view
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.violations import LATE, PAYLOAD, ViolationLog
+from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.leadership import Leader, append_leader
+from swarmproof.records.run.progress import ProgressWriter
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import LATE, PAYLOAD, ViolationLog
 
 SECOND = 1_000_000_000
 

@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from swarmproof.running._child_watch import _Child, _crash_of
-from swarmproof.runtime._exit_status import ExitStatus
-from swarmproof.runtime.usage import _Descendant
+from swarmproof.running.watch.child_watch import _Child, _crash_of
+from swarmproof.targets.runtime.exit_status import ExitStatus
+from swarmproof.targets.runtime.usage import _Descendant
 from tests.ground_truth.clusters import parent
 from tests.ground_truth.clusters.test_services import CODES, SCENARIO
 from tests.ground_truth.harness import DEADLINE_S, Harness, table

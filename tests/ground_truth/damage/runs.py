@@ -8,10 +8,10 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from swarmproof.records._file_list import write_file_list
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime._loopback import accepts
-from swarmproof.runtime.ports import free_ports
+from swarmproof.records.storage.file_list import write_file_list
+from swarmproof.targets.runtime.sockets.loopback import accepts
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth import cases, entries, store
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
 from tests.ground_truth.simulation import START_NS, S, Simulation, write_run
@@ -74,7 +74,7 @@ _WITH_RESOURCE = _WITH_EDITS.format(
 )
 #: The worker does not find the run directory, as on another machine.
 _REMOTE = """
-import swarmproof.fleet._processes.worker as worker
+import swarmproof.load.fleet.processes.worker as worker
 worker.is_same_directory = lambda *_: False
 """
 

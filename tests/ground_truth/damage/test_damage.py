@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from swarmproof.judge import judge, judge_file
-from swarmproof.plan.schema import TARGET_KINDS
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import installed
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
 from swarmproof.report.result import result_of
+from swarmproof.running.plan.schema import TARGET_KINDS
 from tests.ground_truth.damage import damages, runs
 from tests.ground_truth.damage.runs import Real, RealRun
 from tests.ground_truth.entries import WORKLOADS

@@ -14,12 +14,12 @@ import pytest
 
 from swarmproof.commands.runs import compare_runs, report_runs
 from swarmproof.judge import judge, judge_file
-from swarmproof.outages.costs import write_outages
-from swarmproof.records.latency import LatencyLog
+from swarmproof.judge.outages.costs import write_outages
+from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import check_path, export
-from swarmproof.report.printer import Printer
+from swarmproof.report.text.printer import Printer
 from tests.ground_truth import cases, store
 from tests.ground_truth.damage import damages, runs
 from tests.ground_truth.damage.runs import Real, RealRun

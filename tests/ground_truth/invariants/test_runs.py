@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.harness import DEADLINE_S
 from tests.processes import ROOT, Process
 

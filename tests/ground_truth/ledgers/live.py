@@ -8,11 +8,11 @@ import urllib.parse
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from swarmproof.records.events import read_events
-from swarmproof.records.ledgers import PROOF
-from swarmproof.records.operations import OK
+from swarmproof.records.histories.events import read_events
+from swarmproof.records.histories.ledgers import PROOF
+from swarmproof.records.histories.operations import OK
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
 from tests.ground_truth.ledgers.cases import CLIENTS, chosen
 from tests.leftovers import await_nothing_left

@@ -23,7 +23,7 @@ from locust.contrib.fasthttp import FastHttpSession
 
 import swarmproof
 from swarmproof import Ledger
-from swarmproof.workloads.ledger import proof
+from swarmproof.workloads.ledger.readers import proof
 from tests.ground_truth.ledgers.shop import PAGE
 from tests.ground_truth.ledgers.shop_cases import CASES, LATE_S, WRITES, Case
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.expected import check_named
 from tests.ground_truth.harness import DEADLINE_S
 from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from swarmproof.records.faults import FaultRecord, append_fault
-from swarmproof.records.ledgers import _CONFIRMED, _DECLINED, STOPPED
-from swarmproof.records.operations import INFO
+from swarmproof.records.histories.ledgers import _CONFIRMED, _DECLINED, STOPPED
+from swarmproof.records.histories.operations import INFO
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON
 from tests.workloads.test_ledger_checker import Shop
 

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.records._entry_values import values_of
-from swarmproof.records.ledgers import _CHANGE, _DELETE, _SAW
-from swarmproof.workloads.ledger._resource_coverage import blind_deletions
-from swarmproof.workloads.ledger._resource_history import ResourceFacts
+from swarmproof.records.histories.entry_values import values_of
+from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.workloads.ledger.checking.resource_coverage import blind_deletions
+from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory, _Step
 
 PRESENT = values_of({"title": "a"})

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.runtime.ports import free_ports
-from swarmproof.workloads.resources._documents import token
-from swarmproof.workloads.resources._proof import prove_resource
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.workloads.resources.documents import token
+from swarmproof.workloads.resources.proof import prove_resource
 from tests.ground_truth.locust_runs import post
 from tests.processes import Process
 
@@ -100,7 +100,7 @@ def test_an_unreachable_server_fails_the_proof():
 
 DECLARE = """
 import json, sys
-import swarmproof.workloads.resources._proof
+import swarmproof.workloads.resources.proof
 assert "locust" not in sys.modules
 from swarmproof import Resource
 Resource("/taken/{id}", create="POST /taken", fields=[])

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records._resource_notes import MIN_PAIRS
-from swarmproof.workloads.resources._proof import ResourceProof
-from swarmproof.workloads.resources._races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Races
+from swarmproof.records.histories.resource_notes import MIN_PAIRS
+from swarmproof.workloads.resources.proof import ResourceProof
+from swarmproof.workloads.resources.races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Races
 from tests.processes import Process
 
 

@@ -11,10 +11,10 @@ import pytest
 
 from swarmproof.judge.files import judge_file
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.console import render_report
 from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown
-from swarmproof.workloads.ledger._resource_checks import MAX_LEFT_BEHIND
+from swarmproof.report.text.console import render_report
+from swarmproof.workloads.ledger.checking.resource_checks import MAX_LEFT_BEHIND
 from tests.ground_truth.expected import check_named
 from tests.ground_truth.locust_runs import DEADLINE_S, load, post
 from tests.ground_truth.resources.cases import CASES, CORE, ROUNDS, SECRET, USERS

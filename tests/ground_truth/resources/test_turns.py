@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import gevent
 import pytest
 
-from swarmproof.workloads.resources._turns import Turns
+from swarmproof.workloads.resources.turns import Turns
 
 
 @pytest.mark.parametrize(

@@ -5,10 +5,10 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from swarmproof.plan.overrides import Overrides
-from swarmproof.search.capacity.goal import Wishes, read_goal
-from swarmproof.search.series import Series, Settings
-from swarmproof.search.variants import BasePlan
+from swarmproof.running.plan.overrides import Overrides
+from swarmproof.running.search.capacity.goal import Wishes, read_goal
+from swarmproof.running.search.series import Series, Settings
+from swarmproof.running.search.variants import BasePlan
 from tests.ground_truth.search import service
 
 #: The runs are mostly idle, so several share the time.

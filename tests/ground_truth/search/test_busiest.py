@@ -2,10 +2,10 @@
 
 import pytest
 
-from swarmproof.report.services import service_series
-from swarmproof.search.capacity.finder import Finder
-from swarmproof.search.capacity.results import _Result
-from swarmproof.search.capacity.step import contents_of
+from swarmproof.report.topics.services import service_series
+from swarmproof.running.search.capacity.finder import Finder
+from swarmproof.running.search.capacity.results import _Result
+from swarmproof.running.search.capacity.step import contents_of
 from tests.ground_truth.search.runs import VISITOR, log_of, open_search, start_cases, write_plan
 
 pytestmark = pytest.mark.extended

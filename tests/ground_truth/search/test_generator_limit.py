@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.search.capacity.finder import Finder
-from swarmproof.search.capacity.results import _Result
+from swarmproof.running.search.capacity.finder import Finder
+from swarmproof.running.search.capacity.results import _Result
 from tests.ground_truth.search.runs import VISITOR, open_search, write_plan
 
 

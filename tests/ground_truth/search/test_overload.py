@@ -4,8 +4,8 @@ from itertools import pairwise
 
 import pytest
 
-from swarmproof.search.capacity.loads import run_stages
-from swarmproof.search.capacity.overload import read_recovery, stages_for
+from swarmproof.running.search.capacity.loads import run_stages
+from swarmproof.running.search.capacity.overload import read_recovery, stages_for
 from tests.ground_truth.search.runs import VISITOR, log_of, open_search, start_cases, write_plan
 
 pytestmark = pytest.mark.extended

@@ -8,10 +8,10 @@ from hypothesis import strategies as st
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import made_event
-from swarmproof.records._entry_values import values_of
-from swarmproof.records.faults import FaultPeriod
-from swarmproof.records.ledgers import Reading
-from swarmproof.workloads.ledger.checker import check_ledgers
+from swarmproof.records.histories.entry_values import values_of
+from swarmproof.records.histories.ledgers import Reading
+from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.workloads.ledger.checking.checker import check_ledgers
 from swarmproof.workloads.ledger.history import ledgers_in
 from tests.ground_truth.values.test_model import END, Story
 

@@ -9,12 +9,12 @@ from hypothesis import strategies as st
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import made_event
-from swarmproof.records._entry_values import digest_of, fields_of, label_of, selected, token_of, values_of
-from swarmproof.records.faults import FaultPeriod
-from swarmproof.records.ledgers import Reading
-from swarmproof.workloads.ledger._entries import entries_of
-from swarmproof.workloads.ledger._value_check import ValueCheck
-from swarmproof.workloads.ledger.checker import check_ledgers
+from swarmproof.records.histories.entry_values import digest_of, fields_of, label_of, selected, token_of, values_of
+from swarmproof.records.histories.ledgers import Reading
+from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.workloads.ledger.checking.checker import check_ledgers
+from swarmproof.workloads.ledger.checking.entries import entries_of
+from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import ledgers_in
 
 KINDS = ("lost", "lost_edits", "came_back", "wrong_contents", "refused_edits", "stale_reads")

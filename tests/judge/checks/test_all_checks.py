@@ -1,14 +1,14 @@
 """A check is a file in the folder, a line in the list, and a row in the manual."""
 
 from importlib import import_module
-from pkgutil import iter_modules
+from pkgutil import walk_packages
 
 from swarmproof.judge import checks, judging
 from tests.processes import ROOT
 
 
 def test_every_check_is_run_and_documented() -> None:
-    modules = [import_module(f"{checks.__name__}.{module.name}") for module in iter_modules(checks.__path__)]
+    modules = [import_module(module.name) for module in walk_packages(checks.__path__, f"{checks.__name__}.")]
     found = {module.NAME: module.check for module in modules if hasattr(module, "NAME")}
     assert set(found.values()) == set(judging.CHECKS)
     assert len(found) == len(judging.CHECKS)

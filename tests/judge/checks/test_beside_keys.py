@@ -12,7 +12,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.store_terms import explain_transactions
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.verdict import NOT_CLAIMED
-from swarmproof.records.events import COUNTER, LIST_APPEND, LONG_FORK, SET, TRANSACTION, EventLog
+from swarmproof.records.histories.events import COUNTER, LIST_APPEND, LONG_FORK, SET, TRANSACTION, EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.outcome import export
 from tests.judge.synthetic import S, fault, write_run

@@ -3,15 +3,15 @@
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records._deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
-from swarmproof.records._observations import Observation, append_observation
-from swarmproof.records._service_kinds import EXIT, RESTART, UNHEALTHY
-from swarmproof.records._traffic import LOAD, UNIDENTIFIED, Burst, Flow, Listener, Traffic, write_traffic
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK, LatencyLog
-from swarmproof.records.latency_recorder import LatencyRecorder
-from swarmproof.report._deploys import side_by_side_bands
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog
+from swarmproof.records.measurements.latency_recorder import LatencyRecorder
+from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.service_kinds import EXIT, RESTART, UNHEALTHY
+from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, Burst, Flow, Listener, Traffic, write_traffic
 from swarmproof.report.contents import read_contents
+from swarmproof.report.topics.deploys import side_by_side_bands
 from tests.judge.synthetic import MS, S, write_run
 
 START = 1000 * S

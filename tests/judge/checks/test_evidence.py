@@ -7,11 +7,11 @@ import pytest
 
 from swarmproof.judge import judge
 from swarmproof.judge.checks.generator import MAX_HUB_LAG_S
-from swarmproof.records import violations as kinds
-from swarmproof.records.evidence import Evidence, Place
-from swarmproof.records.latency import FAILED, OK, LatencyLog, LatencyRecorder
+from swarmproof.records.measurements import violations as kinds
+from swarmproof.records.measurements.evidence import Evidence, Place
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.violations import ViolationLog
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.violations import ViolationLog
 from tests.judge.synthetic import S, fault, write_run
 
 NOW = time.monotonic_ns() // S * S  # a fault must take effect in the second in which it is requested
@@ -112,7 +112,7 @@ def test_a_generator_without_descriptors_or_whose_users_never_ran_is_no_evidence
 
 
 def test_one_limit_decides_whether_the_event_loop_was_the_bottleneck(tmp_path: Path) -> None:
-    from swarmproof.fleet._recording.generator_health import Health
+    from swarmproof.load.fleet.recording.generator_health import Health
     from tests.fleet.test_generator_health import _taken
 
     for lag_s in (MAX_HUB_LAG_S * 0.9, MAX_HUB_LAG_S * 1.1):

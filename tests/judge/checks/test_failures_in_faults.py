@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.judge.checks._observations import _failed_requests
-from swarmproof.records._run_info import RunInfo
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.judge.checks.observations import _failed_requests
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.run_info import RunInfo
 
 S = 10**9
 

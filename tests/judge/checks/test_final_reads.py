@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from swarmproof.aliases.final_reads import read_everything
-from swarmproof.faults.probe_history import SupervisorHistory
+from swarmproof.compat.aliases.final_reads import read_everything
+from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history, judge
 from swarmproof.judge.verdict import Check
-from swarmproof.records.operations import Operation, read_operations
+from swarmproof.records.histories.operations import Operation, read_operations
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.ports import free_ports
-from swarmproof.runtime.process import State
 from swarmproof.targets.kv_client import KvConnection
+from swarmproof.targets.runtime.process import State
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.judge.build import append, get, put
 from tests.judge.synthetic import simulate, write_run
 

@@ -8,14 +8,14 @@ import pytest
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Verdict, judge
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, checker_of
-from swarmproof.judge.checks import faults
+from swarmproof.judge.checks.availability import faults
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.history import read_history
 from swarmproof.judge.run_events import gathered
 from swarmproof.judge.verdict import Check
-from swarmproof.records.events import EventLog
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.operations import OperationLog
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import OperationLog
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.users.store.steps import as_text
 from tests.judge.synthetic import S, fault, simulate, write_run

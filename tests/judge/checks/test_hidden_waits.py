@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.judge import judge
 from swarmproof.judge.verdict import MISSED, VALID, Check
-from swarmproof.records.latency import OK, LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.latency import OK, LatencyLog, LatencyRecorder
 from tests.judge.synthetic import S, fault, write_run
 
 START = 1000 * S

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.redaction import redact_data
 from swarmproof.judge import judge
-from swarmproof.judge.checks.limits import _table, split_limits
+from swarmproof.judge.checks.performance.limits import _table, split_limits
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Check
-from swarmproof.records.latency import FAILED, OK, LatencyLog, LatencyRecorder
-from swarmproof.redaction import redact_data
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
 from tests.judge.synthetic import S, write_run
 
 START = 1000 * S

@@ -5,14 +5,14 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from swarmproof.fleet._load.abort_thresholds import Watch
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.limits import Limit, ThresholdError, measure, read_limit, split_limits
-from swarmproof.judge.checks.thresholds import evaluate
+from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, measure, read_limit, split_limits
+from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.judge.history import read_history
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.report.gate import read_change
+from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.report.comparison.gate import read_change
 
 MS = 1_000_000
 S = 1_000_000_000

@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
 from swarmproof.judge.verdict import Check
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.build import get, put
 from tests.judge.synthetic import MS, S, fault, write_run
 

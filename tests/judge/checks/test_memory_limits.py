@@ -7,13 +7,13 @@ from xml.etree import ElementTree
 import pytest
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import thresholds
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.overrides import Overrides, override
-from swarmproof.plan.schema import parse_plan
-from swarmproof.records.resources import Reading, Sample, append_samples
+from swarmproof.records.run.resources import Reading, Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.schema import parse_plan
 from tests.leftovers import swarmproof
 
 S = 10**9

@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import thresholds
-from swarmproof.judge.checks.hidden_waits import why_undecided
-from swarmproof.judge.checks.limits import (
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.checks.performance.hidden_waits import why_undecided
+from swarmproof.judge.checks.performance.limits import (
     Limit,
     ThresholdError,
     _measure_during,
@@ -20,22 +20,22 @@ from swarmproof.judge.checks.limits import (
     split_limit,
 )
 from swarmproof.judge.history import read_history
-from swarmproof.plan.errors import PlanError
-from swarmproof.records._distribution import Distribution
-from swarmproof.records._during import Period
-from swarmproof.records._metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
-from swarmproof.records.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.records.measurements.during import Period
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report import gate
-from swarmproof.report._compared_metrics import compared_metrics
-from swarmproof.report._metrics import metric_lines
-from swarmproof.report.comparing import compare
+from swarmproof.report.comparison import gate
+from swarmproof.report.comparison.compared_metrics import compared_metrics
+from swarmproof.report.comparison.comparing import compare
+from swarmproof.report.comparison.several_html import comparison_page
+from swarmproof.report.comparison.several_text import comparison_lines
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import comparison_markdown
-from swarmproof.report.several_html import comparison_page
-from swarmproof.report.several_text import comparison_lines
-from swarmproof.search.capacity.goal import Goal, _limits
-from swarmproof.search.capacity.window import Window
+from swarmproof.report.topics.metrics import metric_lines
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.search.capacity.goal import Goal, _limits
+from swarmproof.running.search.capacity.window import Window
 
 S = 10**9
 SECONDS = range(1000, 1020)

@@ -7,15 +7,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.judge import judge, judge_file
-from swarmproof.judge._rules import RULES, parse_tolerance, tolerance_names
 from swarmproof.judge.exports import write_export
-from swarmproof.plan.errors import PlanError
-from swarmproof.plan.schema import parse_plan
-from swarmproof.records._observations import Observation, append_observation
-from swarmproof.records.evidence import KINDS_KEPT, Evidence
-from swarmproof.records.faults import append_fault
-from swarmproof.records.latency import FAILED
+from swarmproof.judge.observations.rules import RULES, parse_tolerance, tolerance_names
+from swarmproof.records.measurements.evidence import KINDS_KEPT, Evidence
+from swarmproof.records.measurements.latency import FAILED
+from swarmproof.records.run.faults import append_fault
+from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.report.result import result_of
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.schema import parse_plan
 from tests.judge.checks.test_evidence import NOW, a_run, answered
 from tests.judge.synthetic import S, fault
 

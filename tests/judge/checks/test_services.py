@@ -3,8 +3,12 @@
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records._observations import Observation, append_observation
-from swarmproof.records._service_kinds import (
+from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.measurements.latency_recorder import LatencyRecorder
+from swarmproof.records.run.faults import append_fault
+from swarmproof.records.run.leadership import Leader, append_leader
+from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.service_kinds import (
     CHANGED_WORKLOAD,
     EXIT,
     FAILED_HARNESS,
@@ -13,10 +17,6 @@ from swarmproof.records._service_kinds import (
     UNHEALTHY,
     UNHEALTHY_AT_END,
 )
-from swarmproof.records.faults import append_fault
-from swarmproof.records.latency import FAILED, OK
-from swarmproof.records.latency_recorder import LatencyRecorder
-from swarmproof.records.leadership import Leader, append_leader
 from tests.judge.checks import test_evidence
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, judge, judge_file
 from swarmproof.judge.verdict import Check
-from swarmproof.records.events import EventLog
+from swarmproof.records.histories.events import EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 
 

@@ -6,7 +6,7 @@ from hypothesis import given, seed
 from hypothesis import strategies as st
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import linearizability
+from swarmproof.judge.checks.consistency import linearizability
 from swarmproof.judge.counterexamples.excerpts import END_CHARS, excerpts
 from swarmproof.judge.history import read_history
 from swarmproof.report.wording import operation_line

@@ -4,10 +4,10 @@ import pytest
 
 from swarmproof.judge import check_history
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import linearizability
+from swarmproof.judge.checks.consistency import linearizability
 from swarmproof.judge.history import read_history
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
+from swarmproof.records.run.faults import FaultRecord
 from tests.judge.build import append, cas, delete, failed_cas, get, put
 
 S = 1_000_000_000

@@ -9,7 +9,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from swarmproof.judge import INVALID, check_history
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.agreement import show
 from tests.judge.build import cas, get, put
 from tests.judge.histories import FLAVOURS, Shape, random_history

@@ -15,11 +15,11 @@ from swarmproof.judge.counterexamples.store_terms import (
 )
 from swarmproof.judge.history import read_history
 from swarmproof.protocols.host import Host
-from swarmproof.records.faults import FaultRecord
-from swarmproof.records.leadership import Leader
-from swarmproof.records.operations import Operation, OperationLog
+from swarmproof.records.histories.operations import Operation, OperationLog
+from swarmproof.records.histories.writers import Writer, record_writer
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.writers import Writer, record_writer
 from tests.judge.build import append, get, put
 
 S = 1_000_000_000

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.foreign import edn
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.histories.operations import HistoryError
 
 #: Two clients of a register. Replaced: what the second one read after the write of 2 had returned.
 EDN = """; a comment

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.foreign import edn
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
-from swarmproof.records import json_maps
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.storage import json_maps
 from tests.judge.foreign.test_formats import EDN, GOOD_AND_BAD, LOG, as_edn, forms
 
 REFUSED = "refused"

@@ -13,7 +13,7 @@ from swarmproof.judge.claims import ESTABLISHED_BY
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
-from swarmproof.records.operations import HistoryError
+from swarmproof.records.histories.operations import HistoryError
 from swarmproof.workloads.long_fork import checker as long_fork
 
 Line = dict[str, Any]

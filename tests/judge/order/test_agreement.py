@@ -7,7 +7,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.agreement import compare, run
 from tests.judge.histories import FLAVOURS, Shape, random_history, true_history
 from tests.judge.reference import is_linearizable

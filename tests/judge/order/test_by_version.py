@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import Linearizability, check
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.build import append, cas, delete, failed_cas, get, put
 
 

@@ -11,7 +11,7 @@ from swarmproof.judge.order.linearizability import check
 from swarmproof.judge.order.search import LINEARIZABLE, NOT_LINEARIZABLE, SearchResult, search
 from swarmproof.judge.order.search import UNKNOWN as SEARCH_UNKNOWN
 from swarmproof.judge.order.steps import steps_of
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.agreement import show
 from tests.judge.build import append, cas, get, put
 from tests.judge.histories import FLAVOURS, Shape, random_history

@@ -11,7 +11,7 @@ from swarmproof.judge.findings import BACK, CROSSED
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.build import append, cas, delete, get, put
 from tests.judge.histories import FLAVOURS, Shape, random_history
 from tests.judge.lagging_store import lagging_history

@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
-from swarmproof.records.operations import Operation
+from swarmproof.records.histories.operations import Operation
 from tests.judge.build import cas, failed_cas, get, put
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.judge.checker import Asked, checker_of
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.transactions import _contention
+from swarmproof.judge.transactions import contention
 from swarmproof.judge.verdict import UNKNOWN, VALID
 
 TRANSFER = {"from": "a", "to": "b", "amount": 1}
@@ -42,7 +42,7 @@ def test_without_a_claim_isolation_is_not_checked(workload: str) -> None:
 
 
 def test_the_count_agrees_with_a_comparison_of_all_pairs(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_contention, "_ACCESSES_AT_ONCE", 7)
+    monkeypatch.setattr(contention, "_ACCESSES_AT_ONCE", 7)
     rng = random.Random(1)
     for _ in range(100):
         call = np.array([rng.randrange(40) for _ in range(10)])
@@ -56,5 +56,5 @@ def test_the_count_agrees_with_a_comparison_of_all_pairs(monkeypatch: pytest.Mon
             if a != b and key == other and counts[a] and counts[b] and call[a] < ret[b] and call[b] < ret[a]
             for one in (a, b)
         }
-        found = _contention.contended(call, ret, counts, _contention.Touched(writes), _contention.Touched(reads))
+        found = contention.contended(call, ret, counts, contention.Touched(writes), contention.Touched(reads))
         assert found == len(expected)

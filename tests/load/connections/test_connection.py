@@ -22,7 +22,7 @@ from swarmproof.load.recording.failures import (
     ServerRefused,
 )
 from swarmproof.protocols.envelope import Envelope, EnvelopeCodec
-from swarmproof.records.violations import CROSSED, DUPLICATE, LATE, MISSING, SHAPE, UNKNOWN_ID
+from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, SHAPE, UNKNOWN_ID
 from swarmproof.users.envelope.user import EnvelopeSession
 
 DEADLINE_S = 10.0

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 from tests.dishonest import envelope_server
 from tests.dishonest.envelope_server import EnvelopeServer
 from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust

@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 
 from swarmproof.load.engine import stream
 from swarmproof.load.engine.loop import Engine
-from swarmproof.records.violations import DUPLICATE
+from swarmproof.records.measurements.violations import DUPLICATE
 from tests.load.engine.test_receiving import ECHO_BYTES, Talk
 
 DEADLINE_S = 30.0

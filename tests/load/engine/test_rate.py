@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from tests.dishonest.envelope_server import EnvelopeServer
 from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import run_locust

@@ -14,7 +14,7 @@ from swarmproof.load.engine.state import Columns
 from swarmproof.load.engine.stream import FIRST_TRIAL_REPLIES
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.recording.statistics import Tally
-from swarmproof.records.violations import SHAPE
+from swarmproof.records.measurements.violations import SHAPE
 from swarmproof.users.envelope.engine import EnvelopeEngineConnection
 from swarmproof.users.envelope.user import EnvelopeClient
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from tests.dishonest.envelope_server import EnvelopeServer, Message, pack
 from tests.dishonest.tcp import MisbehavingServer, Peer
 from tests.locustfiles.runs import LocustRun, run_locust

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from tests.locustfiles.runs import run_locust
 from tests.processes import ServerProcess
 

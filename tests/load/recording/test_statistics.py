@@ -14,7 +14,7 @@ from locust.env import Environment
 
 from swarmproof.load.recording import statistics
 from swarmproof.load.recording.statistics import FEW, FEW_IN_A_LOOK, Statistics, Tally
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 

@@ -4,7 +4,7 @@ import os
 
 from locust import task
 
-from swarmproof.fleet import extension  # noqa: F401
+from swarmproof.load.fleet import extension  # noqa: F401
 from swarmproof.load.timing.rate_shape import RateShape
 from swarmproof.users.envelope.user import EnvelopeUser
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.histogram import lowest_equivalent_us
-from swarmproof.records.latency import LatencyStore
+from swarmproof.records.measurements.histogram import lowest_equivalent_us
+from swarmproof.records.measurements.latency import LatencyStore
 from tests.load.timing.test_open_load import load_of
 from tests.locustfiles.runs import run_locust
 from tests.processes import Process

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_HARNESS
+from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge import judge
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.progress import ProgressReader
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.generator import generator_lines
+from swarmproof.report.topics.generator import generator_lines
 from tests.dishonest.envelope_server import EnvelopeServer, pack, take_messages
 from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import LocustRun, free_port, run_locust

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from tests.leftovers import swarmproof
 from tests.load.timing.test_open_load import load_of
 from tests.load.timing.test_rate_shape import answers, finished

@@ -12,8 +12,8 @@ from contextlib import suppress
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_TERMINATED, EXIT_UNKNOWN
-from swarmproof.new.protocol import NewFilesError
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.core.exit_codes import EXIT_TERMINATED, EXIT_UNKNOWN
 from tests.new.api.application import PREFIX, description
 from tests.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 from tests.new.elsewhere import DEADLINE_S

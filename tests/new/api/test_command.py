@@ -15,10 +15,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
-from swarmproof.new._api.command import write_api
-from swarmproof.new._api.session import Login, NotOurObject, OwnSession
-from swarmproof.new.protocol import NewFilesError
+from swarmproof.commands.new.api.command import write_api
+from swarmproof.commands.new.api.session import Login, NotOurObject, OwnSession
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from tests.new.api import application
 from tests.new.api.application import PREFIX, description, resource
 from tests.new.elsewhere import DEADLINE_S, run
@@ -162,7 +162,7 @@ def test_an_interrupt_during_a_create_leaves_nothing(app, tmp_path, number, code
 
 
 def test_an_error_leaves_nothing(app, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr("swarmproof.new._api.discovery.prove_resource", lambda *_, **__: 1 / 0)
+    monkeypatch.setattr("swarmproof.commands.new.api.discovery.prove_resource", lambda *_, **__: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         new_api(app, tmp_path)
     assert app.writes

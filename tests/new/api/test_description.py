@@ -7,11 +7,11 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.new._api.bodies import BodyBuilder, Fresh, text_fields, values_in
-from swarmproof.new._api.candidates import MAX_TRIED, find_candidates
-from swarmproof.new._api.description import Description, Unusable
-from swarmproof.new._api.parsing import parse
-from swarmproof.new.protocol import NewFilesError
+from swarmproof.commands.new.api.bodies import BodyBuilder, Fresh, text_fields, values_in
+from swarmproof.commands.new.api.candidates import MAX_TRIED, find_candidates
+from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.parsing import parse
+from swarmproof.commands.new.protocol import NewFilesError
 from tests.new.api.application import TEXT, body, description, resource
 
 HEAD = "openapi: 3.0.0\npaths: {/a: {}}\n"
@@ -110,7 +110,7 @@ def test_merge_keys_copy_a_limited_number_of_members() -> None:
 
 
 def test_references_that_multiply_the_work_end_with_a_message(monkeypatch) -> None:
-    monkeypatch.setattr("swarmproof.new._api.description._MAX_STEPS", 100_000)
+    monkeypatch.setattr("swarmproof.commands.new.api.description._MAX_STEPS", 100_000)
     wide = [{"type": "array", "properties": {f"p{n}": TEXT for n in range(500)}} for _ in range(60)]
     paths = {key: one for n in range(500) for key, one in resource(f"/a{n}", f"/a{n}/{{id}}").items()}
     for item in paths.values():

@@ -4,7 +4,7 @@ import copy
 
 import pytest
 
-from swarmproof.new.protocol import NewFilesError
+from swarmproof.commands.new.protocol import NewFilesError
 from tests.new.api.application import PREFIX, description, resource
 from tests.new.api.test_command import declared, new_api
 

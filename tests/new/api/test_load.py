@@ -6,8 +6,8 @@ import tomllib
 
 import pytest
 
-from swarmproof.new._api.pacing import RESTART_AFTER_S, Measured, pace_for
-from swarmproof.outages._detection import RECOVERY_BOUND_S
+from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Measured, pace_for
+from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
 from tests.new.api.application import Handler, description
 from tests.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from swarmproof.judge import Verdict, judge
-from swarmproof.plan.toml import dump_toml
-from swarmproof.records._traffic import TRAFFIC_JSON
+from swarmproof.records.run.traffic import TRAFFIC_JSON
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.runtime.ports import free_ports
+from swarmproof.running.plan.toml import dump_toml
 from swarmproof.targets.base import accepts
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")]

@@ -12,10 +12,10 @@ from gevent.server import StreamServer
 from hpack import Encoder
 
 from swarmproof import GrpcUser, Ledger
-from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger import ledger as ledgers
-from swarmproof.workloads.ledger.write import Write
+from swarmproof.workloads.ledger.recording.write import Write
 from tests.load.in_process import in_process
 
 REPLY = b"\x0a\x01a"  # Reply(key="a")

@@ -17,11 +17,11 @@ from locust.exception import RescheduleTask
 
 from swarmproof import GrpcUser
 from swarmproof.load.options import OptionMistake
-from swarmproof.records._stream_life import open_streams
-from swarmproof.records._stream_waits import StreamWaits
+from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.recorder import recorder
-from swarmproof.runtime.ports import free_ports
-from swarmproof.users._grpc.server import tls_context
+from swarmproof.records.tracking.stream_life import open_streams
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.users.grpc.server import tls_context
 from tests.certificates import make_certificates
 from tests.load.in_process import in_process
 from tests.users.grpc_user import scripts

@@ -8,8 +8,8 @@ import pytest
 
 from benchmarks.http_traffic.nginx import PROGRAM
 from swarmproof import GrpcUser
-from swarmproof.runtime._loopback import accepts
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.loopback import accepts
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.components import require
 from tests.load.in_process import in_process
 from tests.processes import Process

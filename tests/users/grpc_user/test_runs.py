@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.certificates import make_certificates
 
 IMPORTS = """

@@ -9,10 +9,10 @@ from typing import Any
 import gevent
 import pytest
 
-from swarmproof.records import violations
+from swarmproof.records.measurements import violations
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
-from swarmproof.users.http.urls import NO_SCHEME
+from swarmproof.users.http.messages.urls import NO_SCHEME
 from tests.load.in_process import in_process
 from tests.users.http.servers import Pages, Scripted, ok, pages
 

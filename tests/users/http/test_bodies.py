@@ -5,7 +5,7 @@ import sys
 
 CYCLE = """
 import sys
-from swarmproof.users.http.bodies import body_of
+from swarmproof.users.http.messages.bodies import body_of
 sys.setrecursionlimit(1_000_000)
 cycle = []
 cycle.append(cycle)

@@ -15,7 +15,7 @@ from requests.cookies import create_cookie
 
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http.cookies import Cookies
-from swarmproof.users.http.heads import head_of
+from swarmproof.users.http.messages.heads import head_of
 
 START_S = 1_800_000_000
 # Nothing connects to these.

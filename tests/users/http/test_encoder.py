@@ -12,10 +12,10 @@ from requests.utils import requote_uri
 
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http import ids
-from swarmproof.users.http.bodies import body_of, with_params
 from swarmproof.users.http.cookies import Cookies
-from swarmproof.users.http.encoder import Encoder
-from swarmproof.users.http.urls import parse_base
+from swarmproof.users.http.messages.bodies import body_of, with_params
+from swarmproof.users.http.messages.encoder import Encoder
+from swarmproof.users.http.messages.urls import parse_base
 
 HOST = "http://127.0.0.1:81"
 SCALARS = st.booleans() | st.integers(-(2**80), 2**80) | st.floats() | st.text(max_size=6)

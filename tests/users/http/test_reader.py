@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.load.connections.call import Call
-from swarmproof.users.http.reader import HttpCall, HttpReader
+from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 
 MOST = 10_000
 BODIES = st.binary(max_size=60) | st.sampled_from([b"\r\n\r\n", b"0\r\n\r\n", b"HTTP/1.1 200 OK\r\n\r\n", b"a\r\n\r"])

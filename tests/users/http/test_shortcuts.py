@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from swarmproof.users.http import FastHttpUser
 from swarmproof.users.http.failures import BadUrl
-from swarmproof.users.http.urls import follow, locate
+from swarmproof.users.http.messages.urls import follow, locate
 from tests.certificates import make_certificates
 from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted, ok

@@ -35,10 +35,10 @@ SCRIPT = """
 import contextlib, gc, json, math, sys
 import locust, swarmproof
 from locust.env import Environment
-from swarmproof.fleet._recording.other_clients import record_all_requests
-from swarmproof.records._stream_waits import lower_bound_s
+from swarmproof.load.fleet.recording.other_clients import record_all_requests
+from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.records.recorder import recorder
-from swarmproof.records._metrics import TIME
+from swarmproof.records.measurements.metrics import TIME
 
 def run(case, client, options):
     with client.get("/", stream=True, catch_response=True, **options) as response:
@@ -60,7 +60,7 @@ def run(case, client, options):
 gc.freeze()
 found, totals = [], []
 recorder.metrics.series("stream GET /", TIME).__class__ = type(
-    "Spy", (swarmproof.records._metrics.Series,), {"__slots__": (), "add": lambda _, value: totals.append(value)}
+    "Spy", (swarmproof.records.measurements.metrics.Series,), {"__slots__": (), "add": lambda _, value: totals.append(value)}
 )
 for base, host in zip((swarmproof.FastHttpUser, locust.HttpUser, locust.FastHttpUser), sys.argv[2:]):
     environment = Environment(host=host)

@@ -14,9 +14,9 @@ import gevent
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.protocols._http2 import frames
-from swarmproof.records._distribution import Distribution
-from swarmproof.records._metrics import MetricRecorder
+from swarmproof.protocols.http2 import frames
+from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.records.measurements.metrics import MetricRecorder
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
 from tests.certificates import make_certificates

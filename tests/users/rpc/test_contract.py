@@ -8,9 +8,9 @@ import pytest
 from swarmproof import JsonRpcUser, NotDone, ServerError
 from swarmproof.load.calls import pushes
 from swarmproof.load.recording.failures import CheckFailed, ConnectionLost, ReplyTimeout, SetupFailed, UserCodeRaised
-from swarmproof.records._load_kinds import SETUP_NOT_REPEATED
+from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, SHAPE
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import DUPLICATE, PAYLOAD, SHAPE
+from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
 from tests.load.in_process import in_process
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from swarmproof import ErrorReply, FramedUser, NotDone, Push, Refusal, Reply, WebSocketMessagesUser
 from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.records.measurements.violations import DUPLICATE, NOTIFICATION
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import DUPLICATE, NOTIFICATION
 from tests.certificates import make_certificates
 from tests.load.in_process import in_process
 from tests.users.rpc.scripted_server import ScriptedServer

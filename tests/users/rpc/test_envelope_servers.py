@@ -8,13 +8,13 @@ import threading
 
 import pytest
 
-from swarmproof.acceptance.integration_test import integration_test
+from swarmproof.commands.acceptance_tests.integration_test import integration_test
 from swarmproof.locustfiles.envelope import Echo
 from swarmproof.protocols.envelope_layout import Layout, parse_field_bytes
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.records.violations import DUPLICATE, PAYLOAD, TIMESTAMP, VERSION
-from swarmproof.runtime.errors import TargetError
-from swarmproof.workloads.ledger.read_client import ReadClient
+from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, TIMESTAMP, VERSION
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.certificates import make_certificates
 from tests.load.in_process import in_process
 from tests.users.rpc.test_websocket_calls import run_until, violations

@@ -7,9 +7,9 @@ import pytest
 
 from swarmproof.load.recording.failures import ConnectionLost, ServerError, SessionRefused
 from swarmproof.protocols.calls.graphql_ws import WRONG_SUBPROTOCOL
+from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import PAYLOAD
-from swarmproof.workloads.ledger.blocks import Block
+from swarmproof.workloads.ledger.recording.blocks import Block
 from tests.load.in_process import in_process
 from tests.users.rpc.scripted_server import ScriptedServer
 from tests.users.rpc.seats import GraphQLGuest, Service, receive_until

@@ -7,13 +7,13 @@ import pytest
 from locust import HttpUser
 
 from swarmproof import JsonRpcUser
-from swarmproof.records._invariants import HELD, UNDECIDED, VIOLATED
-from swarmproof.records.operations import FAIL, INFO, OK
-from swarmproof.workloads.ledger.attempts import Statuses, outcome, writing_attempts
-from swarmproof.workloads.ledger.blocks import Block
-from swarmproof.workloads.ledger.invariants import Invariant, evaluate
-from swarmproof.workloads.ledger.read_client import BrokenReader, ReadClient, ReadError
-from swarmproof.workloads.ledger.reader import check_codes
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.run.invariants import HELD, UNDECIDED, VIOLATED
+from swarmproof.workloads.ledger.invariant_checks.invariants import Invariant, evaluate
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
+from swarmproof.workloads.ledger.readers.reader import check_codes
+from swarmproof.workloads.ledger.recording.attempts import Statuses, outcome, writing_attempts
+from swarmproof.workloads.ledger.recording.blocks import Block
 from tests.load.in_process import in_process
 from tests.users.rpc.test_contract import Guest
 

@@ -6,7 +6,7 @@ from swarmproof import NotDone, SocketIOUser
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, SessionRefused
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.recorder import recorder
-from swarmproof.workloads.ledger.read_client import ReadClient
+from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
 from tests.users.rpc.seats import Service, SocketIOGuest, receive_until
 

@@ -8,17 +8,17 @@ import websocket
 from locust.env import Environment
 
 from swarmproof import JsonRpcUser, WebSocketClientUser
-from swarmproof.fleet._recording.script_exceptions import on_user_error
 from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
-from swarmproof.records._entry_values import values_of
-from swarmproof.records.latency import LatencyStore
-from swarmproof.records.ledgers import Reading
-from swarmproof.records.operations import FAIL, INFO, OK
+from swarmproof.load.fleet.recording.script_exceptions import on_user_error
+from swarmproof.records.histories.entry_values import values_of
+from swarmproof.records.histories.ledgers import Reading
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
-from swarmproof.workloads.ledger._edits import Edit
-from swarmproof.workloads.ledger.attempts import outcome
-from swarmproof.workloads.ledger.blocks import Block
-from swarmproof.workloads.ledger.write import Write, Writer
+from swarmproof.workloads.ledger.recording.attempts import outcome
+from swarmproof.workloads.ledger.recording.blocks import Block
+from swarmproof.workloads.ledger.recording.edits import Edit
+from swarmproof.workloads.ledger.recording.write import Write, Writer
 from tests.judge.synthetic import write_run
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import free_port

@@ -10,10 +10,10 @@ from websockets.exceptions import ConnectionClosed
 
 from swarmproof import F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
+from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.records.recorder import recorder
-from swarmproof.records.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
-from swarmproof.workloads.ledger.read_client import ReadClient
+from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
 from tests.users.test_websocket_peers import echo, serving
 

@@ -7,8 +7,8 @@ import threading
 import gevent
 import pytest
 
-from swarmproof.stores.store import Node
 from swarmproof.systems.nats.connection import NatsSession
+from swarmproof.targets.stores.store import Node
 from users.store.asyncio_loop import AsyncioThread
 
 

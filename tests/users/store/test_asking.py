@@ -8,10 +8,10 @@ import gevent
 import pytest
 
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.records.events import RecordedEvent, read_events
+from swarmproof.records.histories.events import RecordedEvent, read_events
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.stores.store import NotDone
+from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.kv import final_reads
 from swarmproof.users.store.user import StoreUser
 from swarmproof.users.store.workloads import WORKLOADS

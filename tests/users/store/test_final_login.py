@@ -7,10 +7,10 @@ import pytest
 
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.records.operations import OperationLog
+from swarmproof.records.histories.operations import OperationLog
+from swarmproof.records.histories.writers import Writer, Written
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import KEYS
-from swarmproof.records.writers import Writer, Written
 from tests.load.in_process import in_process
 from tests.users.store.small_store import Node, serving
 from tests.users.store.small_user import Small

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.records.operations import Operation, OperationLog, read_operations
+from swarmproof.records.histories.operations import Operation, OperationLog, read_operations
 from swarmproof.users.kv import final_reads
 from tests.load.in_process import in_process
 from tests.users.store.small_store import Node, serving

@@ -10,10 +10,10 @@ from locust import task
 from locust.env import Environment
 
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.runtime.ports import free_ports
-from swarmproof.stores import housekeeping
-from swarmproof.stores.housekeeping import ClusterError, Unreachable
-from swarmproof.stores.store import Standing
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores import housekeeping
+from swarmproof.targets.stores.housekeeping import ClusterError, Unreachable
+from swarmproof.targets.stores.store import Standing
 from swarmproof.users.kv.existing import Registration
 from tests.users.store.small_store import Node, serving
 from tests.users.store.small_user import Small

@@ -9,14 +9,14 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
-from swarmproof.fleet._final_reads.stores import read_back
-from swarmproof.fleet._startup.jobs import PlanContext
-from swarmproof.fleet._startup.locustfile import apply_plan
-from swarmproof.records.events import read_events
-from swarmproof.records.operations import read_operations
+from swarmproof.load.fleet.final_reading.stores import read_back
+from swarmproof.load.fleet.startup.jobs import PlanContext
+from swarmproof.load.fleet.startup.locustfile import apply_plan
+from swarmproof.records.histories.events import read_events
+from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.stores.store import NotDone, Standing
+from swarmproof.targets.stores.store import NotDone, Standing
 from swarmproof.users.kv import final_reads
 from swarmproof.workloads.queue import final_read as draining
 from tests.users.store.small_store import Node, serving

@@ -14,11 +14,11 @@ from locust.env import Environment
 
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.kv import CAS_FAILED
-from swarmproof.records.operations import Operation, OperationLog, read_operations
+from swarmproof.records.histories.operations import Operation, OperationLog, read_operations
 from swarmproof.records.recorder import recorder
-from swarmproof.stores.address import Login
-from swarmproof.stores.answering import words_of
-from swarmproof.stores.store import Standing
+from swarmproof.targets.stores.address import Login
+from swarmproof.targets.stores.answering import words_of
+from swarmproof.targets.stores.store import Standing
 from swarmproof.users.store import base
 from swarmproof.users.store.user import StoreUser
 from tests.load.in_process import in_process

@@ -7,8 +7,8 @@ import pytest
 from locust.env import Environment
 
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.stores.store import Node
-from swarmproof.stores.tls import Tls
+from swarmproof.targets.stores.store import Node
+from swarmproof.targets.stores.tls import Tls
 from swarmproof.users.kv.raft import RaftKvUser
 from swarmproof.users.store.user import StoreUser
 from tests.load.in_process import in_process

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from swarmproof.runtime.guard import Guard
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
+from swarmproof.targets.runtime.guard import Guard
 from tests.components import require_postgres
 from tests.processes import ROOT
 from tests.users.store.lateness import USERS, WAIT_S

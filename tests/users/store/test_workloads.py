@@ -12,11 +12,11 @@ import pytest
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.models.answers import judged_apart
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
-from swarmproof.records.events import read_events
+from swarmproof.records.histories.events import read_events
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.stores.store import Store
 from swarmproof.systems.reference.structures import StructuresStore
+from swarmproof.targets.stores.store import Store
 from swarmproof.users.store import workloads
 from swarmproof.users.store.user import StoreUser
 from swarmproof.workloads.counter import checker as counter

@@ -326,10 +326,10 @@ def misuse():
 
 def main(directory):
     from swarmproof import Ledger
-    from swarmproof.records.events import read_events
+    from swarmproof.records.histories.events import read_events
     from swarmproof.records.recorder import recorder
     from swarmproof.records.run_directory import RunDirectory
-    from swarmproof.workloads.ledger.blocks import SCOPES
+    from swarmproof.workloads.ledger.recording.blocks import SCOPES
 
     if "httpx" in ALL:
         __import__("httpx")

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.records.events import read_events
-from swarmproof.records.faults import read_faults
+from swarmproof.records.histories.events import read_events
+from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.processes import wait_until
 
 USERS = str(Path(__file__).with_name("users.py"))

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof import RunResult, run_plan
-from swarmproof.records.faults import _HTTP_ANSWERED, read_faults
+from swarmproof.records.run.faults import _HTTP_ANSWERED, read_faults
 from swarmproof.records.run_directory import RunDirectory
 
 TARGET = f"""

@@ -10,16 +10,16 @@ from types import SimpleNamespace
 import gevent
 import pytest
 
-from swarmproof.records.events import EventLog, read_events
-from swarmproof.records.ledgers import LedgerLog
+from swarmproof.records.histories.events import EventLog, read_events
+from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.workloads.ledger import reader as reader_module
-from swarmproof.workloads.ledger import reading
-from swarmproof.workloads.ledger._read_series import ReadSeries
-from swarmproof.workloads.ledger.read_client import BrokenReader, ReadError
-from swarmproof.workloads.ledger.read_pages import Sample, why_truncated
-from swarmproof.workloads.ledger.read_writes import Write
-from swarmproof.workloads.ledger.reader import Reader, Snapshot, unwritten_key
+from swarmproof.workloads.ledger.readers import reader as reader_module
+from swarmproof.workloads.ledger.readers import reading
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadError
+from swarmproof.workloads.ledger.readers.read_pages import Sample, why_truncated
+from swarmproof.workloads.ledger.readers.read_series import ReadSeries
+from swarmproof.workloads.ledger.readers.read_writes import Write
+from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot, unwritten_key
 
 SECOND = 10**9
 WRITES = [Write(f"r{number:03}", None, "ok", number * SECOND) for number in range(120)]

@@ -4,9 +4,9 @@ from collections import ChainMap
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, cast
 
+from swarmproof.core.registry import PluginError, check_items, load_class
 from swarmproof.records.workloads import KEYS, SPECS, is_declared, needed_methods
-from swarmproof.registry import PluginError, check_items, load_class
-from swarmproof.stores.store import FURTHER_METHODS, Store
+from swarmproof.targets.stores.store import FURTHER_METHODS, Store
 from swarmproof.users.store.workloads.base import Workload
 
 

@@ -22,7 +22,7 @@ def read_at_all_nodes(client: StoreClient, names: Sequence[str], read: Read) -> 
     `read(client, name, **where)` must pass `where` on to `client.ask`, and return its result.
     """
     from swarmproof.users.kv.final_reads import read_with
-    from swarmproof.users.store.workloads._reader import NodeReader
+    from swarmproof.users.store.workloads.reader import NodeReader
 
     if names:
         nodes = enumerate(client.cluster.nodes, 1)

@@ -13,10 +13,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypedDict
 
-from swarmproof.network._interception import marked
-from swarmproof.network.impairing import Impairer
-from swarmproof.network.packets import Impairment, PacketCounts, total
 from swarmproof.systems.compose.network.tap import Tap
+from swarmproof.targets.network.impairing import Impairer
+from swarmproof.targets.network.interception import marked
+from swarmproof.targets.network.packets import Impairment, PacketCounts, total
 
 _BATCH = 256
 #: The owner, the sending container, and the fields of `PacketCounts`.

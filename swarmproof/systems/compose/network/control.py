@@ -13,14 +13,14 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from swarmproof.network.packets import Impairment, PacketCounts, Route, total
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.compose.container import Container
 from swarmproof.systems.compose.engine import Engine
 from swarmproof.systems.compose.network import image
 from swarmproof.systems.compose.network.addresses import Interface, interfaces_in
 from swarmproof.systems.compose.network.agent import NO_FAULTS, Settings
 from swarmproof.systems.compose.network.sidecar import Sidecar
+from swarmproof.targets.network.packets import Impairment, PacketCounts, Route, total
+from swarmproof.targets.runtime.errors import TargetError
 
 # A sidecar also fails when its container exits, which the engine reports a little later.
 _EXIT_SEEN_WITHIN_S = 2.0

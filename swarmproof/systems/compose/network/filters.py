@@ -4,7 +4,7 @@ import struct
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
 
-from swarmproof.network._interception import MARK_ID, MARK_TTL
+from swarmproof.targets.network.interception import MARK_ID, MARK_TTL
 
 _LOAD_WORD, _LOAD_HALF, _LOAD_BYTE, _AND, _IF_EQUAL, _IF_ABOVE, _RETURN = 0x20, 0x28, 0x30, 0x54, 0x15, 0x25, 0x06
 _PROTOCOL, _PACKET_TYPE, _IP_HEADER = -0x1000, -0x1000 + 4, -0x100000

@@ -10,17 +10,17 @@ import tarfile
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
-from swarmproof.network._remote_program import LOADER, PYTHON_FLAGS, sources_of
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.compose.engine import Engine
+from swarmproof.targets.network.remote_program import LOADER, PYTHON_FLAGS, sources_of
+from swarmproof.targets.runtime.errors import TargetError
 
 IMAGE_VARIABLE: Final = "SWARMPROOF_SIDECAR_IMAGE"
 ADVICE: Final = f"set {IMAGE_VARIABLE} to a local image with Python 3.11 or later, such as python:3-slim"
 _WITHIN_S: Final = 60.0
 _MODULES: Final = (
-    "swarmproof.network.packets",
-    "swarmproof.network.impairing",
-    "swarmproof.network._interception",
+    "swarmproof.targets.network.packets",
+    "swarmproof.targets.network.impairing",
+    "swarmproof.targets.network.interception",
     "swarmproof.systems.compose.network.filters",
     "swarmproof.systems.compose.network.tap",
     "swarmproof.systems.compose.network.agent",

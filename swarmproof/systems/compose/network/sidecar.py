@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.compose.container import Container
 from swarmproof.systems.compose.engine import EngineError
 from swarmproof.systems.compose.network import image
 from swarmproof.systems.compose.network.agent import Counts, Settings
+from swarmproof.targets.runtime.errors import TargetError
 
 ANSWER_WITHIN_S: Final = 30.0
 _STDOUT: Final = 1

@@ -12,8 +12,8 @@ import struct
 from collections.abc import Collection
 from contextlib import suppress
 
-from swarmproof.network._interception import MAX_PACKET, attribute, enlarge_buffer
 from swarmproof.systems.compose.network.filters import DESTINATION, INSTRUCTION_BYTES, SOURCE, Filter
+from swarmproof.targets.network.interception import MAX_PACKET, attribute, enlarge_buffer
 
 _ETH_P_ALL, _SIOCGIFADDR, _SO_ATTACH_FILTER = 3, 0x8915, 26
 _SOL_PACKET, _PACKET_STATISTICS = 263, 6

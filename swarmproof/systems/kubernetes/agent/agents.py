@@ -6,8 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final
 
-from swarmproof._kubernetes import Namespace
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.container import PROCESSES, TRAFFIC, Containers, Program
 from swarmproof.systems.kubernetes.agent.needs import members_for, network_endpoints, program_for
 from swarmproof.systems.kubernetes.agent.network import PodNetwork
@@ -17,6 +15,8 @@ from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.member import PodMember
 from swarmproof.systems.kubernetes.workload import Workload
 from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.kubernetes_api import Namespace
+from swarmproof.targets.runtime.errors import TargetError
 
 _LOOK_EVERY_S: Final = 0.5
 _STARTS_AT_ONCE: Final = 16

@@ -6,12 +6,12 @@ import time
 from contextlib import suppress
 from typing import Any, Final
 
-from swarmproof._kubernetes import Object
-from swarmproof._kubernetes.channel import STDERR, STDOUT
-from swarmproof.network._remote_program import sources_of
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.container import Containers, Program
 from swarmproof.systems.kubernetes.agent.inside.lease import LEASE_S
+from swarmproof.targets.kubernetes_api import Object
+from swarmproof.targets.kubernetes_api.channel import STDERR, STDOUT
+from swarmproof.targets.network.remote_program import sources_of
+from swarmproof.targets.runtime.errors import TargetError
 
 _RENEW_EVERY_S: Final = 2.0
 _ERROR_BYTES: Final = 2000

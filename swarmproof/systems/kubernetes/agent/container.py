@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from swarmproof._kubernetes import ApiError, Namespace, Object, Permission
-from swarmproof._kubernetes.labels import agent_name
-from swarmproof.network._remote_program import LOADER, PYTHON_FLAGS
-from swarmproof.redaction import redact
-from swarmproof.runtime.errors import TargetError
+from swarmproof.core.redaction import redact
+from swarmproof.targets.kubernetes_api import ApiError, Namespace, Object, Permission
+from swarmproof.targets.kubernetes_api.labels import agent_name
+from swarmproof.targets.network.remote_program import LOADER, PYTHON_FLAGS
+from swarmproof.targets.runtime.errors import TargetError
 
 DEFAULT_IMAGE: Final = "docker.io/library/python:3.13-slim"
 PERMISSIONS: Final = (
@@ -55,9 +55,9 @@ TRAFFIC: Final = Program(
     "network",
     ("NET_ADMIN", "NET_RAW"),
     (
-        "swarmproof.network.packets",
-        "swarmproof.network.impairing",
-        "swarmproof.network._interception",
+        "swarmproof.targets.network.packets",
+        "swarmproof.targets.network.impairing",
+        "swarmproof.targets.network.interception",
         *(f"{_INSIDE}.{name}" for name in ("lease", "netfilter", "traffic")),
     ),
 )

@@ -4,8 +4,6 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof._kubernetes import Object
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.container import (
     PROCESSES,
     TRAFFIC,
@@ -16,6 +14,8 @@ from swarmproof.systems.kubernetes.agent.container import (
 )
 from swarmproof.systems.kubernetes.definition import Definition, WorkloadSpec
 from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.kubernetes_api import Object
+from swarmproof.targets.runtime.errors import TargetError
 
 NETWORK_FAULTS: Final = ("partition", "partition-in", "partition-out", "reject", "link")
 #: The first label of what may be a host: `db`, `db:5432`, `postgres://app@db.shop.svc/orders`, `--host=db`.

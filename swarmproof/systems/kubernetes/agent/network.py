@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
-from swarmproof.network.packets import Impairment, PacketCounts, Route, total
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.connection import Agent
 from swarmproof.systems.kubernetes.agent.container import TRAFFIC, Containers, is_ending
 from swarmproof.systems.kubernetes.agent.inside.traffic import Rule
 from swarmproof.systems.kubernetes.agent.routes import Path, Place, backends_of, paths_at
+from swarmproof.targets.network.packets import Impairment, PacketCounts, Route, total
+from swarmproof.targets.runtime.errors import TargetError
 
 _FOLLOW_EVERY_S: Final = 0.1
 _SERVICES_EVERY_S: Final = 3.0

@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final
 
-from swarmproof._kubernetes import Object
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.connection import Agent
 from swarmproof.systems.kubernetes.agent.container import PROCESSES, Containers
 from swarmproof.systems.kubernetes.agent.inside.tracing import COUNT, KILL, PAUSE, RESUME
+from swarmproof.targets.kubernetes_api import Object
+from swarmproof.targets.runtime.errors import TargetError
 
 #: The kubelet looks for exited containers once a second, and then updates the pod.
 _EXIT_REPORTED_WITHIN_S: Final = 4.0

@@ -8,9 +8,9 @@ address is never selected, which spares the kubelet's probes and the load.
 from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
-from swarmproof._kubernetes import Object
-from swarmproof.network.packets import Impairment, Route
 from swarmproof.systems.kubernetes.agent.container import is_ending
+from swarmproof.targets.kubernetes_api import Object
+from swarmproof.targets.network.packets import Impairment, Route
 
 #: Stands for any pod that is no endpoint of the run.
 OTHER_POD = ""

@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from signal import Signals
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from swarmproof.faults._recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.faults.fault import Fault, Injection, NoEffect
+from swarmproof.faults.recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.records.periods import show_s
-from swarmproof.runtime.errors import TargetError
 from swarmproof.systems.kubernetes.agent.processes import PodProcesses, running_containers
 from swarmproof.systems.kubernetes.member import PodMember
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.targets.base import Member
+from swarmproof.targets.runtime.errors import TargetError
 
 if TYPE_CHECKING:
     from swarmproof.systems.kubernetes.target import WorkloadTarget

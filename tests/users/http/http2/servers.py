@@ -5,8 +5,8 @@ import subprocess
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from swarmproof.runtime._loopback import accepts
-from swarmproof.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.loopback import accepts
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.users.http import FastHttpUser
 from tests.components import require
 from tests.processes import Process, wait_until

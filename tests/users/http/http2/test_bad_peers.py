@@ -8,13 +8,13 @@ import pytest
 import requests
 from gevent.server import StreamServer
 
-from swarmproof.load.connections._http2 import MAX_MOVES
-from swarmproof.protocols._http2 import frames
-from swarmproof.protocols._http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
-from swarmproof.records import violations
-from swarmproof.records.evidence import Evidence
+from swarmproof.load.connections.http2 import MAX_MOVES
+from swarmproof.protocols.http2 import frames
+from swarmproof.protocols.http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
+from swarmproof.records.measurements import violations
+from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.recorder import recorder
-from swarmproof.users.http._requests_adapter import Http2Adapter
+from swarmproof.users.http.requests_adapter import Http2Adapter
 from tests.load.in_process import in_process
 from tests.users.http.http2.servers import Http2User
 
@@ -132,7 +132,7 @@ def test_a_reset_excuses_only_its_own_stream(again, is_violation):
 
 @pytest.mark.parametrize(("again", "is_violation"), [(1, False), (5, False), (7, True)])
 def test_late_frames_of_a_forgotten_reset_are_still_excused(monkeypatch, again, is_violation):
-    monkeypatch.setattr("swarmproof.protocols._http2.client._MAX_ABANDONED", 2)
+    monkeypatch.setattr("swarmproof.protocols.http2.client._MAX_ABANDONED", 2)
     resets = [lambda n: [number_frame(frames.RST_STREAM, n, 2)]] * 3
     with peer(*resets, fine, lambda n: [*fine(again), *fine(n)], fine) as (user, _):
         assert [user.client.post("/").status_code for _ in range(5)] == [0, 0, 0, 200, 0 if is_violation else 200]

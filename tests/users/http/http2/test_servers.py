@@ -6,7 +6,7 @@ import gevent
 import pytest
 
 from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.records.evidence import Evidence
+from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
 from tests.load.in_process import in_process

@@ -12,7 +12,7 @@ import socket
 import struct
 from collections.abc import Collection, Iterable
 
-from swarmproof.network._interception import MARK_ID, MARK_TTL, MAX_PACKET, attribute, enlarge_buffer
+from swarmproof.targets.network.interception import MARK_ID, MARK_TTL, MAX_PACKET, attribute, enlarge_buffer
 
 _NETLINK_NETFILTER, _SOL_NETLINK, _NO_ENOBUFS = 12, 270, 5
 _REQUEST, _ACK, _CREATE, _APPEND, _NESTED = 0x1, 0x4, 0x400, 0x800, 0x8000

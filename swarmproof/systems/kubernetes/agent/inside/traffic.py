@@ -14,11 +14,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
-from swarmproof.network._interception import marked
-from swarmproof.network.impairing import Impairer
-from swarmproof.network.packets import Impairment, PacketCounts, total
 from swarmproof.systems.kubernetes.agent.inside.lease import serve
 from swarmproof.systems.kubernetes.agent.inside.netfilter import PacketQueue
+from swarmproof.targets.network.impairing import Impairer
+from swarmproof.targets.network.interception import marked
+from swarmproof.targets.network.packets import Impairment, PacketCounts, total
 
 #: A number that identifies it, the source and destination address, the seed, and the fields of `Impairment`.
 Rule = tuple[int, str, str, int, Sequence[Any]]

@@ -1,0 +1,122 @@
+"""The command line. Each command only parses its arguments, calls a function and prints the result.
+
+A user's error is one message on stderr and exit code 3; typer's own usage errors ("no such option") exit with 2
+and begin with "Usage:". Modules are imported inside the commands: `--help` should not wait for numpy.
+"""
+
+import sys
+from collections.abc import Callable, Sequence
+from typing import Annotated, Any, Final
+
+import typer
+import typer.core
+
+from swarmproof.commands import acceptance, clean, results, search, targets
+from swarmproof.commands.faults import faults, proxy
+from swarmproof.commands.new.commands import app as new_app
+from swarmproof.commands.plans import RunCommand, plans, run
+from swarmproof.commands.raft import app as raft_app
+from swarmproof.commands.zoo.commands import app as zoo_app
+from swarmproof.running.api.startup import import_supervisor
+from swarmproof.targets.runtime.home import with_home
+from swarmproof.targets.runtime.program import Errors, run_as_program
+
+#: The groups of `--help`, in order.
+_BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
+    "Start here": (new_app, run, plans, faults),
+    "Search for limits and bugs": (search.capacity, search.explore, search.shrink),
+    "Read results": (results.report, results.compare, results.check, results.export),
+    "Inject faults by hand": (targets.up, targets.status, targets.fault, targets.heal, targets.down, proxy),
+    "Clean up": (clean.clean,),
+    "Reference servers and self-tests": (
+        acceptance.integration_test,
+        acceptance.election_test,
+        results.trend,
+        raft_app,
+        zoo_app,
+    ),
+}
+
+
+class _Commands(typer.core.TyperGroup):
+    """The top-level group. `swarmproof COMMAND --help` passes through its options first."""
+
+    def get_help_option(self, ctx: Any) -> Any:
+        """Give `--help` the default False: to convert the usual None, typer imports pydantic (0.2 s)."""
+        option = super().get_help_option(ctx)
+        if option is not None:
+            option.default = False
+        return option
+
+    def list_commands(self, ctx: Any) -> list[str]:
+        """In the order of `_BY_TASK`. Typer would put the commands that have subcommands last."""
+        listed = [command for commands in _BY_TASK.values() for command in commands]
+        names = [one.info.name if isinstance(one, typer.Typer) else one.__name__.replace("_", "-") for one in listed]
+        return sorted(self.commands, key=names.index)
+
+
+app = typer.Typer(
+    name="swarmproof",
+    cls=_Commands,
+    help="Load test an application or a store, inject faults, and check what its clients saw and what it lost.",
+    no_args_is_help=True,
+    add_completion=False,
+    rich_markup_mode="markdown",
+    pretty_exceptions_enable=False,
+    context_settings={"help_option_names": ["-h", "--help"]},
+)
+_CLASSES: Final[dict[object, Any]] = {run: RunCommand, acceptance.integration_test: acceptance.BadClientsMayLackANumber}
+
+for task, commands in _BY_TASK.items():
+    for command in commands:
+        if isinstance(command, typer.Typer):
+            app.add_typer(command, rich_help_panel=task)
+        else:
+            app.command(cls=_CLASSES.get(command), rich_help_panel=task)(command)
+
+
+def _say_version(wanted: bool) -> None:
+    if wanted:
+        from swarmproof.records.run.versions import versions
+
+        found = versions()
+        print(f"swarmproof {found.pop('swarmproof')} ({', '.join(f'{name} {one}' for name, one in found.items())})")
+        raise typer.Exit
+
+
+@app.callback()
+def options(
+    *,
+    version: Annotated[
+        bool, typer.Option("--version", "-V", callback=_say_version, is_eager=True, help="Show the version and exit.")
+    ] = False,
+) -> None:
+    """Options that need no command."""
+
+
+def main() -> None:
+    run_as_program(_command_line, _user_errors)
+
+
+def _command_line() -> None:
+    has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
+    if (sys.argv[1:2] in (["run"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
+        if sys.argv[1] == "run" and "--dry-run" not in sys.argv:
+            from swarmproof.running.launcher.spare import start_spare
+
+            start_spare()
+        import_supervisor()
+    app(args=[with_home(word) for word in sys.argv[1:]])
+
+
+def _user_errors() -> Errors:
+    from swarmproof.commands.new.protocol import NewFilesError
+    from swarmproof.report.comparison.gate import GateError
+    from swarmproof.running.api.execution import PLAN_ERRORS
+    from swarmproof.systems.reference.f00d_trend import TrendError
+
+    return *PLAN_ERRORS, GateError, NewFilesError, TrendError
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,198 @@
+"""`swarmproof new protocol`, `new store`, `new cluster`, `new plan` and `new api`."""
+
+import shlex
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+app = typer.Typer(name="new", no_args_is_help=True)
+
+_Name = Annotated[str, typer.Argument(metavar="NAME", help="Lower-case letters, digits and _, such as device_link.")]
+_Directory = Annotated[Path | None, typer.Option("--directory", "-d", metavar="DIR", help="By default ./NAME.")]
+_RUN_TESTS = "the tests: pip install pytest && pytest"
+
+
+@app.callback()
+def new() -> None:
+    """Generate starter files for a custom protocol, a custom store, a cluster, a plan, or a REST API."""
+
+
+@app.command()
+def protocol(name: _Name, directory: _Directory = None) -> None:
+    """Generate a working line protocol to adapt: codec, user, scenario, example server, plan and tests.
+
+    Example: `swarmproof new protocol lines`
+    """
+    from swarmproof.commands.new.protocol import write_protocol
+
+    folder = directory or Path(name)
+    _list_files(name, folder, write_protocol(name, folder))
+
+
+@app.command()
+def store(name: _Name, directory: _Directory = None) -> None:
+    """Generate users for a store with a client library, an example store, a plan and tests.
+
+    Example: `swarmproof new store orders`
+    """
+    from swarmproof.commands.new.protocol import write_store
+
+    folder = directory or Path(name)
+    _list_files(name, folder, write_store(name, folder))
+
+
+@app.command()
+def cluster(name: _Name = "cluster", directory: _Directory = None) -> None:
+    """Generate a plan that starts three nodes of a program, and kills, pauses and partitions the leader.
+
+    Example: `swarmproof new cluster my_raft`
+    """
+    from swarmproof.commands.new.protocol import write_cluster
+
+    folder = directory or Path(name)
+    _list_files(name, folder, write_cluster(name, folder), "only the election: swarmproof election-test plan.toml")
+
+
+def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hint: str = _RUN_TESTS) -> None:
+    for path, what in written:
+        typer.echo(f"{path!s:<{len(str(folder)) + len(name) + 20}}  {what}")
+    typer.echo(f"\nnow: cd {shlex.quote(str(folder))} && swarmproof run plan.toml\n{hint}")
+
+
+@app.command()
+def plan(
+    locustfile: Annotated[
+        Path | None,
+        typer.Argument(metavar="[FILE]", help="A locustfile, a compose file or manifests; by default those here."),
+    ] = None,
+    command: Annotated[
+        str | None, typer.Option("--command", "-c", metavar="COMMAND", help="The command that starts the server.")
+    ] = None,
+    host: Annotated[
+        str | None,
+        typer.Option("--host", "-H", metavar="URL", help="The server's URL; by default the locustfile's host."),
+    ] = None,
+    output: Annotated[
+        Path, typer.Option("--output", "-o", metavar="FILE", help="The plan file; it is never overwritten.")
+    ] = Path("plan.toml"),
+) -> None:
+    """Generate a plan for a locustfile that starts the server, kills it once, and checks two thresholds.
+
+    Without --command, a compose file in this folder or beside the locustfile provides the services.
+    Without that and --host, Kubernetes manifests in this folder or up to two levels below it do.
+
+    Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
+    """
+    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, _warning_for, write_plan
+
+    writers = (_write_kubernetes_plan, _write_compose_plan)
+    if not any(write(locustfile, command, host, output) for write in writers):
+        write_plan(locustfile or Path(USUAL_LOCUSTFILE), command, host, output)
+        if command is None:
+            typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
+        else:
+            typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
+        if warning := _warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
+            typer.echo(f"warning: {warning}", err=True)
+    typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")
+
+
+@app.command()
+def api(
+    description: Annotated[
+        str, typer.Argument(metavar="URL_OR_FILE", help="An OpenAPI 3 or Swagger 2 description, in JSON or YAML.")
+    ],
+    *,
+    host: Annotated[
+        str | None,
+        typer.Option("--host", "-H", metavar="URL", help="The application's URL; by default the description's host."),
+    ] = None,
+    header: Annotated[
+        list[str] | None,
+        typer.Option("--header", metavar="'NAME: VALUE'", help="A header that logs in; its value is never written."),
+    ] = None,
+    command: Annotated[
+        str | None,
+        typer.Option(
+            "--command", "-c", metavar="COMMAND", help="Starts the application; it can use {port} and {data}."
+        ),
+    ] = None,
+    skip: Annotated[
+        list[str] | None,
+        typer.Option("--skip", metavar="PATTERN", help="Leave out the paths that contain this; * matches anything."),
+    ] = None,
+    directory: Annotated[
+        Path, typer.Option("--directory", "-d", metavar="DIR", help="Where to write; no file is overwritten.")
+    ] = Path(),
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Write to the application without asking.")] = False,
+) -> None:
+    """Generate a locustfile and a plan that check what a REST API stores, from its OpenAPI description.
+
+    It proves each resource on the live application, with objects of its own that it deletes afterwards.
+
+    Example: `swarmproof new api http://127.0.0.1:8000/openapi.json`
+    """
+    from swarmproof.commands.new.api.command import write_api
+
+    headers, skipped = header or [], skip or []
+    write_api(description, host=host, command=command, headers=headers, skip=skipped, folder=directory, is_allowed=yes)
+
+
+def _write_kubernetes_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
+    """False if no manifests apply. Unless they are named, a compose file and a running server come first."""
+    from swarmproof.commands.new import compose, kubernetes
+    from swarmproof.commands.new.plan import write_new
+    from swarmproof.commands.new.protocol import NewFilesError
+
+    source: Path | None
+    if given and (kubernetes.has_workload(given) or (given.is_dir() and kubernetes.find_manifests(given))):
+        if command or host:
+            raise NewFilesError(f"{given} defines the services and their addresses; omit --command and --host")
+        source, given = kubernetes.find_manifests(given) if given.is_dir() else given, None
+    elif command or host or compose.find_file((given or output).parent, Path()):
+        return False
+    else:
+        source = (
+            None if given and not (given.suffix == ".py" and given.is_file()) else kubernetes.find_manifests(Path())
+        )
+    if source is None:
+        return False
+    for path, text in kubernetes.texts_for(source, given, output).items():
+        write_new(path, text)
+        what = "applies the Kubernetes manifests to a fresh namespace, and deletes a pod under load"
+        typer.echo(f"{path}: {what if path == output else 'requests /; add your own requests'}")
+    typer.echo(f"first: fill in `context` in {output}, and check that `host` names the right Service")
+    return True
+
+
+def _write_compose_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
+    """False if no compose file applies. A locustfile still gets its plan if the one beside it cannot be used."""
+    from swarmproof.commands.new import compose
+    from swarmproof.commands.new.plan import write_new
+    from swarmproof.commands.new.protocol import NewFilesError
+
+    file: Path | None
+    if given is not None and given.suffix in compose.SUFFIXES:
+        if command:
+            raise NewFilesError(f"{given} starts the services; omit --command")
+        file, locustfile = given, None
+    else:
+        file, locustfile = compose.find_file((given or output).parent, Path()), given
+    if file is None or command or (locustfile and not (locustfile.suffix == ".py" and locustfile.is_file())):
+        return False
+    try:
+        texts, notes = compose._draft(file, locustfile, host, output)
+    except NewFilesError as error:
+        if locustfile is None:
+            raise
+        typer.echo(f"the compose file is not used: {error}", err=True)
+        return False
+    for path, text in texts.items():
+        write_new(path, text)
+        what = f"starts a copy of {file}, kills a service under load, and checks the result"
+        typer.echo(f"{path}: {what if path == output else 'requests /; add your own requests'}")
+    for note in notes:
+        typer.echo(f"warning: {note}", err=True)
+    return True

@@ -1,0 +1,223 @@
+"""A first plan for a locustfile: its server started and killed once, twenty users, two thresholds."""
+
+import ast
+import re
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from swarmproof.commands.new.class_schemes import schemes_in
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.commands.new.run_time import run_time_line
+from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
+from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
+from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
+
+DEFAULT_PORT: Final = 8000
+_GRPC_PORT: Final = 50051
+USUAL_LOCUSTFILE: Final = "locustfile.py"
+#: In a command, the surest first: `--port 8000`, `-p8000`, `:8000`, or a word of its own that is no number of workers.
+_PORTS: Final = (r"port[ =](\d{2,5})\b", r"-p ?(\d{2,5})\b", r":(\d{2,5})(?=\s|$)", r"(?<=\s)(\d{4,5})(?=\s|$)")
+#: Those that are sure enough to overrule --host: not `--db-port 5432`, `redis://cache:6379` or `--timeout 5000`.
+_OWN_PORTS: Final = (
+    r"(?i)(?:^|\s)(?:-{0,2}|-D)(?:(?:http|listen|server)[-_.])?port[ =](\d{2,5})\b",
+    r"\s-p ?(\d{4,5})\b",
+    r"\s(?:-b|-S|--?bind|--?listen|--?addr|runserver)[ =]\S*:(\d{2,5})(?=\s|$)",
+    r"(?:^|\s)[^-\s]\S*\s+(\d{4,5})(?=\s|$)",
+)
+THIS_MACHINE: Final = LOOPBACK_NAMES
+#: Locust's classes that bring a host and a port of their own.
+_INHERITED: Final[dict[str, dict[str, object]]] = {"MqttUser": {"host": "localhost", "port": 1883}}
+
+_TARGET: Final = """\
+[[target]]
+kind = "command"
+name = "server"
+command = {command}
+{port_note}ready = "tcp:{port}"  # wait for this port, or for a URL: "http://127.0.0.1:{port}/health"
+# The command, env, before and files can use {{port}}, and {{data}}: a new folder that is kept across restarts.
+{given_port}port = {port}  # the value of {{port}}; set it if you use that
+# env = {{ PORT = "{{port}}", DATA_DIR = "{{data}}" }}
+# before = "./migrate {{data}}"  # runs once, before the first start
+# files = ["app.ini"]  # copied with {{port}} and {{data}} filled in; give the command {{files}}/app.ini
+"""
+_GUESS: Final = (
+    "port {port} is a guess; correct `ready` and the host in the plan, or pass the server {{port}} and set `port`"
+)
+_FAULT: Final = """\
+[[fault]]
+kind = "kill"
+target = "server"
+at = "10s"
+restart_after = "2s"
+"""
+_PLAN: Final = """\
+title = {title}
+
+# The server under test. It starts in this file's directory.
+{target}
+[load]
+locustfile = {locustfile}
+{host}
+users = 20
+{run_time}
+
+{fault}
+[thresholds]
+{limits}
+"""
+_NO_HOST: Final = "# No host: each class gets the server's address and port, in the form that it needs."
+LIMITS: Final = {
+    True: '"p99 before faults" = "< 500ms"\n"fail_ratio after faults" = "< 1%"',
+    False: 'p99 = "< 500ms"\nfail_ratio = "< 1%"',
+}
+
+
+class _Server(NamedTuple):
+    """`host` is that of the load; None leaves it to the classes. `port` is the command's."""
+
+    host: str | None
+    port: int
+    is_guessed: bool
+
+
+def write_plan(locustfile: Path, command: str | None, host: str | None, output: Path) -> None:
+    """Errors: NewFilesError, and then nothing was written."""
+    write_new(output, plan_text(locustfile, command, host, output.parent))
+
+
+def _warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
+    """What the user must check in the plan. Errors: NewFilesError."""
+    server = _find_server(locustfile, command, host)
+    return _GUESS.format(port=server.port) if command and server.is_guessed else None
+
+
+def write_new(output: Path, text: str) -> None:
+    """Errors: NewFilesError, also if it exists."""
+    try:
+        with output.open("x", encoding="utf-8") as file:
+            file.write(text)
+    except FileExistsError:
+        raise NewFilesError(f"{output} already exists and was not changed; give another name with --output") from None
+    except OSError as error:
+        raise NewFilesError(f"cannot write {output}: {error.strerror}") from error
+
+
+def plan_text(locustfile: Path, command: str | None, host: str | None, folder: Path) -> str:
+    """Without a command, its server and the kill are comments. Errors: NewFilesError."""
+    if locustfile.suffix != LOCUSTFILE_SUFFIX:
+        raise NewFilesError(f"{locustfile} is not a locustfile: its name must end with {LOCUSTFILE_SUFFIX}")
+    server = _find_server(locustfile, command, host)
+    target = _TARGET.format(
+        command=toml_text(command or "python3 server.py"),
+        port=server.port,
+        given_port="" if "{port}" in (command or "") else "# ",
+        port_note=f"# Check: {warning}.\n" if (warning := _warning_for(locustfile, command, host)) else "",
+    )
+    return _PLAN.format(
+        title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),
+        target=target if command else _commented(target),
+        locustfile=toml_text(seen_from(folder, locustfile)),
+        host=f"host = {toml_text(server.host)}" if server.host else _NO_HOST,
+        run_time=run_time_line(locustfile),
+        fault=_FAULT if command else _commented(_FAULT),
+        limits=LIMITS[bool(command)],
+    )
+
+
+def _find_server(locustfile: Path, command: str | None, given: str | None) -> _Server:
+    """Errors: NewFilesError."""
+    attributes = _attributes_in(locustfile)
+    text = (given or str(attributes.get("host", ""))).replace("{port}", str(DEFAULT_PORT))
+    form = HostForm.parse(text)
+    if (given and form is None) or (
+        form and any(node.port is not None and not 0 < node.port < 65536 for node in form.nodes)
+    ):
+        raise NewFilesError(f"{text} is not an address such as http://127.0.0.1:8000 or localhost:50051")
+    own_port = _port_of(form, attributes.get("port")) if form else None
+    scheme, *other_schemes = schemes_in(locustfile) or ["http"]
+    is_told = "{port}" in (command or "")  # the server listens wherever the plan says
+    if given or not command:
+        port = own_port
+        if command and not re.search(rf"(?<!\d){port}(?!\d)", command):
+            port = _port_in(command, _OWN_PORTS) or port  # the host is a proxy in front of the command
+        host = text if given or (form and form.scheme) else None if text else f"{scheme}://{LOOPBACK}:{DEFAULT_PORT}"
+        return _Server(host if given or not other_schemes else None, port or DEFAULT_PORT, not (port or is_told))
+    is_here = form is not None and form.nodes[0].name.strip("[]") in THIS_MACHINE
+    if form and form.scheme and not is_here:
+        own_port = None  # 443 of a staging server says nothing about the command
+    port = _port_in(command) or own_port
+    target = HostForm("http", "", (Node(LOOPBACK, port or DEFAULT_PORT),), "")
+    if other_schemes:
+        host = None  # the run gives each class its scheme
+    elif form and form.scheme:
+        host = text if port and port == own_port else str(form._replace(rest=form.rest.rstrip("/")).at(target))
+    else:
+        host = None if text else str(target._replace(scheme=scheme))  # only the run can set the `port` of a class
+    return _Server(host, port or DEFAULT_PORT, not (port or is_told))
+
+
+def _port_of(form: HostForm, attribute: object) -> int | None:
+    """The port in a host, its scheme's default, or the class's `port` if the host is only a name."""
+    if form.is_name_only:
+        return int(str(attribute)) if str(attribute).isdecimal() and 0 < int(str(attribute)) < 65536 else None
+    return form.nodes[0].port or port_of(f"{form.scheme}://{LOOPBACK}")
+
+
+def _commented(text: str) -> str:
+    return "".join(f"# {line}\n" for line in text.splitlines())
+
+
+def seen_from(folder: Path, locustfile: Path) -> str:
+    """A path that is valid relative to the plan's folder."""
+    path, folder = locustfile.resolve(), folder.resolve()
+    return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
+
+
+def host_in(locustfile: Path) -> str | None:
+    """The `host = "..."` of the first class that has one; the file is read, not run."""
+    host = _attributes_in(locustfile).get("host")
+    return None if host is None else str(host)
+
+
+def url_for_classes(url: str, locustfile: Path) -> str:
+    """A service's URL with the scheme of the user classes; without one if they differ, so that the run decides."""
+    schemes = schemes_in(locustfile)
+    if len(schemes) > 1 and url.startswith(("http://", "ws://", "tcp://", "grpc://")):
+        return url.partition("://")[2]
+    return with_scheme(url, schemes)
+
+
+def _attributes_in(locustfile: Path) -> dict[str, object]:
+    """The literal attributes of the first class that has a `host`. Errors: NewFilesError."""
+    try:
+        tree = ast.parse(locustfile.read_bytes(), str(locustfile))
+    except OSError as error:
+        raise NewFilesError(f"cannot read {locustfile}: {error.strerror}; give the path of a locustfile") from error
+    except (SyntaxError, ValueError) as error:
+        raise NewFilesError(f"{locustfile} is not a locustfile: {error}") from error
+    for one in ast.walk(tree):
+        if not isinstance(one, ast.ClassDef):
+            continue
+        found: dict[str, object] = {}
+        for base in one.bases:
+            found |= _INHERITED.get(ast.unparse(base).rpartition(".")[2], {})
+        for line in one.body:
+            match line:
+                case (
+                    ast.Assign(targets=[ast.Name(id=name)], value=value)
+                    | ast.AnnAssign(target=ast.Name(id=name), value=value)
+                ):
+                    found[name] = value.value if isinstance(value, ast.Constant) else None
+        if isinstance(found.get("host"), str):
+            return found
+    return {"host": f"grpc://{LOOPBACK}:{_GRPC_PORT}"} if schemes_in(locustfile) == ["grpc"] else {}
+
+
+def _port_in(command: str, patterns: tuple[str, ...] = _PORTS) -> int | None:
+    if "{port}" in command:  # any number in it is something else, such as the port of its database
+        return None
+    for pattern in patterns:
+        for number in re.findall(pattern, command):
+            if 0 < int(number) < 65536:
+                return int(number)
+    return None

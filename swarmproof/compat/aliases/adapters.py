@@ -1,0 +1,82 @@
+"""Released functions whose successors take other arguments.
+
+They import when called: Locust, which some of them need, patches the process that imports it.
+"""
+
+import json
+from typing import Any
+
+context_from_text: Any = classmethod(lambda cls, text: cls.from_json(json.loads(text)))
+
+
+def new_exchange(user: Any, exchange_class: Any) -> Any:
+    from swarmproof.load.engine.loop import engine_of_this_thread
+    from swarmproof.load.engine.turns import turns_of
+
+    engine = engine_of_this_thread()
+    user.client.connection = exchange_class(engine, user.client, user.depth, turns_of(engine, user))
+    return user.client.connection
+
+
+def live(exchange: Any) -> None:
+    exchange.run()
+
+
+def forget_forms(self: Any, fd: int) -> None:
+    self._forms[fd] = {}
+
+
+def place_below(self: Any, path: str) -> Any:
+    from swarmproof.users.http.messages.urls import Place, is_plain_target
+
+    above = self.place.target
+    if "?" in above or not is_plain_target(path):
+        return None
+    return Place(self.place.address, path if above == "/" else above + path)
+
+
+def gevent_wire(endpoint: Any) -> Any:
+    import gevent.socket
+
+    from swarmproof.protocols.hostile_wire import SocketWire
+
+    return SocketWire((endpoint.host, endpoint.port), gevent.socket, gevent.sleep)
+
+
+def sentence_of(case: Any, finding: Any) -> str:
+    from swarmproof.judge.counterexamples.explain import counterexample
+
+    return str(counterexample(case, finding)["sentence"])
+
+
+def elements_in_all(events: Any) -> Any:
+    from swarmproof.workloads.sets import checker as sets
+
+    return _as_sum(sets.losses(events))
+
+
+def increments_in_all(events: Any) -> Any:
+    from swarmproof.workloads.counter import checker as counter
+
+    return _as_sum(counter.losses(events))
+
+
+def _as_sum(losses: Any) -> Any:
+    from swarmproof.judge.models.answers import Sum
+
+    check = losses.as_check()
+    return Sum(check.reason if losses.lost else "", check.evidence)
+
+
+def impacts_in(case: Any) -> Any:
+    return case.impacts
+
+
+def live_seconds(self: Any) -> Any:
+    from swarmproof.compat.aliases.outages import Second
+
+    seconds = []
+    for at_s, times, (ok, failed, unknown, cancelled) in self.store.by_second():
+        p50_us, p99_us = times.percentiles_us((50, 99))
+        seconds.append(Second(at_s, ok, failed, unknown, cancelled, p50_us, p99_us, times.max_us, times.total > 0))
+    return seconds

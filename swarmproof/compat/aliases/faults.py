@@ -1,0 +1,48 @@
+"""The released form of the fault interface."""
+
+import inspect
+from typing import Any, Final
+
+from swarmproof.compat.aliases import _with_old_keywords
+from swarmproof.targets.stores import systems
+
+_LISTS: Final = {
+    "CLUSTER_KINDS": systems.LEADER,
+    "CLIENT_LINKS_FIRST": systems.CLIENT_LINKS_FIRST,
+    "WITH_DATA": systems.DATA,
+    "WITH_PEER_LINKS": systems.PEER_LINKS,
+    "WITH_FRAMES": systems.FRAMES,
+    "WITH_FRAMED_PEERS": systems.PEER_FRAMES,
+    "WITH_IN_FLIGHT": systems.IN_FLIGHT,
+}
+
+
+def keep_released_interface(fault: Any) -> None:
+    """Give a subclass of Fault the `strike` keyword, and the attributes that its declarations have replaced."""
+    own = dict(vars(fault))
+    for name, method in own.items():
+        if inspect.isfunction(method) and not name.startswith("_") and "injection" in method.__code__.co_varnames:
+            setattr(fault, name, _with_old_keywords(method, {"strike": "injection"}))
+    if "accepts" in own:
+        fault.options = {option.name: option.example for option in fault.accepts}
+        fault.readers = {option.name: option.read for option in fault.accepts}
+        fault.required = tuple(option.name for option in fault.accepts if option.required)
+    if "requires" in own:
+        fault.needs_data, fault.needs_clock = systems.DATA in fault.requires, systems.CLOCK in fault.requires
+        fault.kinds = property(lambda self: systems.kinds_with(*self.requires) if self.requires else ())
+
+
+def default_links(kind: str, nodes: int) -> str:
+    has_peers = kind in systems.kinds_with(systems.PEER_LINKS) and nodes > 1
+    return "peers" if has_peers and kind not in systems.kinds_with(systems.CLIENT_LINKS_FIRST) else "clients"
+
+
+def __getattr__(name: str) -> tuple[str, ...]:
+    """The released lists of kinds and options."""
+    if name == "FAULT_OPTIONS":
+        from swarmproof.running.plan.fault_table import FAULT_OPTIONS
+
+        return FAULT_OPTIONS
+    if name not in _LISTS:
+        raise AttributeError(name)
+    return systems.kinds_with(_LISTS[name])

@@ -1,0 +1,55 @@
+"""The released entry points of the programs that `swarmproof.load.fleet.locust_with_records` has replaced."""
+
+import json
+import os
+import sys
+from pathlib import Path
+
+from swarmproof.load.fleet.locust_with_records import _prepare, _run_planned
+from swarmproof.load.fleet.startup.arguments import Question
+from swarmproof.load.fleet.startup.inspection import inspect_and_exit
+from swarmproof.load.fleet.startup.jobs import InspectJob, LoadJob, PlanContext, ReadJob, RolesJob
+from swarmproof.load.fleet.startup.settings import Settings
+
+PLANNED_LOCUST = USERS_ROLES = FINAL_READS = "swarmproof.load.fleet.locust_with_records"
+
+
+def _context(text: str) -> PlanContext:
+    return PlanContext.from_json(json.loads(text))
+
+
+def _load_job(source: str, report: Path, context: str) -> LoadJob:
+    return LoadJob(source, [], _context(context), None if report == Path(os.devnull) else str(report))
+
+
+def _take_arguments(count: int) -> list[str]:
+    taken, sys.argv = sys.argv[1 : count + 1], ["locust", *sys.argv[count + 1 :]]
+    return taken
+
+
+def prepare(whose: str, report: Path, told: str) -> Settings:
+    """Set up Locust for a plan, without starting it."""
+    return _prepare(_load_job(whose, report, told))
+
+
+def load_main() -> None:
+    """Run a load job from the arguments SOURCE SETTINGS-FILE CONTEXT LOCUST-ARGUMENT..."""
+    source, report, context = _take_arguments(3)
+    _run_planned(_load_job(source, Path(report), context))
+
+
+def read_main() -> None:
+    """Run a read job from the arguments SOURCE SETTINGS-FILE CONTEXT TASK LOCUST-ARGUMENT..."""
+    source, _, context, task = _take_arguments(4)
+    _run_planned(ReadJob(source, [], _context(context), task))
+
+
+def roles_main() -> None:
+    """Run a roles job from the arguments SOURCE CONTEXT LOCUST-ARGUMENT..."""
+    source, context = _take_arguments(2)
+    _run_planned(RolesJob(source, [], _context(context), **json.loads(os.environ["SWARMPROOF_ROLES"])))
+
+
+def inspect_main() -> None:
+    """Run an inspect job for the question on standard input. The argument is the result's file descriptor."""
+    inspect_and_exit(InspectJob(Question(**json.load(sys.stdin)), int(sys.argv[1])))

@@ -1,0 +1,41 @@
+"""Redacts the standard streams and the log of a process: tracebacks, and what libraries and scripts print."""
+
+import logging
+import sys
+from collections.abc import Iterable
+from typing import Any, TextIO
+
+from swarmproof.core.redaction.known import redact
+
+_format = logging.Handler.format
+
+
+class RedactedStream:
+    """Each write is redacted by itself: nothing is held back, so nothing is lost when the process is killed."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def write(self, text: str) -> int:
+        # click writes b"" to find out whether a stream is binary, and expects the stream's own error.
+        self._stream.write(redact(text) if isinstance(text, str) else text)
+        return len(text)
+
+    def writelines(self, lines: Iterable[str]) -> None:
+        self.write("".join(lines))
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+
+def redact_streams(*names: str) -> None:
+    """Redact these streams of `sys`, and the output of every log handler. Idempotent."""
+    for name in names:
+        stream = getattr(sys, name)
+        if stream is not None and not isinstance(stream, RedactedStream):
+            setattr(sys, name, RedactedStream(stream))
+    logging.Handler.format = _format_redacted  # type: ignore[method-assign]
+
+
+def _format_redacted(self: logging.Handler, record: logging.LogRecord) -> str:
+    return redact(_format(self, record))

@@ -1,0 +1,1 @@
+"""Decides when faults are injected and healed, carries that out, and probes for the recovery."""

@@ -1,0 +1,368 @@
+"""One fault from injection to heal, in a thread of its own, with everything that is seen of it in its record.
+
+    inject -> effect observed -> (new leader, first acknowledged write) ... heal due -> healed -> the victims are back
+
+The outage is observed while the heal time runs: a majority that was killed has no leader before it is healed.
+"""
+
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import Fault, Injection, NoEffect, _Unreached
+from swarmproof.faults.kinds.commands import DIES_WITHIN_S
+from swarmproof.faults.kinds.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
+from swarmproof.faults.kinds.sources import FROM
+from swarmproof.faults.scheduling.probe import Probe
+from swarmproof.faults.scheduling.triggers import _hides_commits, await_commits
+from swarmproof.records.periods import show_s
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.targets.base import Member
+from swarmproof.targets.cluster import ClusterMember, ClusterTarget
+from swarmproof.targets.leader_watch import ClusterWatch
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, join, start_or_run
+
+# A healed cluster whose old leader still leads after this much has not elected another one, and will not.
+SETTLED_AFTER_HEAL_S = 2.0
+# An outage that lasts longer is reported without a new leader; the liveness of the cluster is judged elsewhere.
+OBSERVE_AFTER_HEAL_S = 15.0
+# A server that `heal` starts in the background gets this long to answer.
+REPLACED_WITHIN_S = 3.0
+
+
+class ActiveFault:
+    """One injection whose nodes are chosen. `run` injects it, and returns when it is healed and recorded."""
+
+    def __init__(
+        self,
+        record: FaultRecord,
+        fault: Fault,
+        injection: Injection,
+        *,
+        load_start_ns: int | None,
+        probe: Probe | None,
+        write: Callable[[FaultRecord], None],
+        say: Callable[[str], None],
+    ) -> None:
+        self.record = record
+        record.is_deadly = fault.is_deadly
+        self.choice = injection.choice
+        self.effect_seen = threading.Event()  # or given up
+        self.done = threading.Event()
+        self._fault = fault
+        self._injection = injection
+        # Such a link is impaired at once, but the evidence comes only with its next request.
+        self._is_between_services = FROM.name in injection.options
+        injection.figures = record.figures
+        self._abandoned = threading.Event()
+        injection.is_abandoned = self._abandoned.is_set
+        injection.wait = self._abandoned.wait
+        self._load_start_ns = load_start_ns
+        self._probe = probe
+        self._write_record = write
+        self._say = say
+        self._lock = threading.Lock()
+        self._heal_now = injection.healing
+        injection.report = self._report
+        self._healed = threading.Event()
+        self._injected_at: float | None = None
+        self._ended: list[Member] = []
+
+    def start(self) -> None:
+        """Carry it out in a thread of its own. If no thread can be started, the record gets the error."""
+        try:
+            threading.Thread(target=self.run, name=f"fault-{self.record.id}", daemon=True).start()
+        except (RuntimeError, MemoryError):
+            self.record.error = OUT_OF_MEMORY
+            self._write()
+            self._say(f"{self.record.kind} {self.record.target}: not injected, {OUT_OF_MEMORY}")
+            self.effect_seen.set()
+            self.done.set()
+
+    def run(self) -> None:
+        """Never raises: what goes wrong is in the record, and healing is tried in any case."""
+        observer: threading.Thread | None = None
+        try:
+            self._inject()
+            timed = self.silences and self._fault.has_one_outage
+            if self.record.took_effect and self.choice.cluster is not None and timed:
+                observer = threading.Thread(target=self._observe_outage, args=(self.choice.cluster,), daemon=True)
+                observer.start()
+            if self.record.took_effect:
+                self._fault.follow(self._injection)
+            self._wait_for_heal_time()
+        except (Exception, SystemExit) as error:  # even after a bug in the fault, it must be healed
+            self.record.took_effect &= not isinstance(error, _Unreached)
+            self.record.error = _message(self.record.kind, error)
+            self._say(f"{self._describe()}: {self.record.error}")
+        finally:
+            self.effect_seen.set()
+            try:
+                self._heal()
+                if observer is not None:
+                    join(observer)
+                self.record.after = self.record.after or cluster_state(self.choice.cluster)
+                self._write()
+            except OSError as error:  # a full disk: the fault is healed, its record is not complete
+                self._say(f"the record of {self._describe()} could not be written: {error.strerror or error}")
+            finally:
+                self.done.set()  # somebody waits for it
+
+    @property
+    def silences(self) -> bool:
+        """Whether the victims cannot do their work meanwhile."""
+        return self._fault.silences_in(self._injection)
+
+    def explains_death(self, member: Member) -> bool:
+        """Whether this fault may have ended the member. If so, healing starts the member again."""
+        if member in self._injection.may_exit:
+            self._injection.exited.add(member)
+            return True
+        if self._fault.hits_members or self._healed.is_set():
+            return False
+        names = {one.name for target in self._injection.targets for one in target.members}
+        homes = {target.name for target in self._injection.targets if member in target.members}
+        is_named = self.record.target in {member.name, *homes}
+        is_recent = self._injected_at is None or time.monotonic() - self._injected_at < DIES_WITHIN_S
+        if not is_named and (self.record.target in names or not is_recent):
+            return False
+        self._ended.append(member)
+        self._injection.exited.add(member)
+        self._say(f"{member.name} {member.process.describe_end()} during the command")
+        return True
+
+    def heal_now(self) -> None:
+        """Heal without waiting for the time."""
+        self._heal_now.set()
+
+    def abandon(self) -> None:
+        """Heal now, but restart no process, because the targets are about to be stopped."""
+        self._abandoned.set()
+        self._heal_now.set()
+
+    def _inject(self) -> None:
+        record, members = self.record, self.choice.members
+        record.chosen = ", ".join(member.name for member in members) or record.target
+        self._fault.before_injection(self._injection)
+        record.deploy = self._injection._deploy
+        missed = self._fault.await_moment(members)
+        if missed:
+            record.error = missed
+            self._write()
+            self._say(f"{record.kind} {record.chosen}: {missed}")
+            return
+        if self._load_start_ns is not None and self._fault.is_deadly and self.choice.cluster is not None:
+            waited = await_commits(self.choice.cluster, self._abandoned.is_set)
+            if waited:
+                record.why += f"; {waited}"
+                self._say(f"the {record.kind} was delayed so that it would interrupt writes: {waited}")
+        record.before = cluster_state(self.choice.cluster)
+        if self._fault.is_deadly and _hides_commits(self.choice.cluster):
+            record.before["hides_commits"] = True
+        record.requested_ns = time.monotonic_ns()
+        if self._load_start_ns is not None:
+            record.elapsed_s = round((record.requested_ns - self._load_start_ns) / 1e9, 3)
+        self._write()  # known before it happens: a harness that dies now leaves a trace
+        self._fault.inject(self._injection)
+        lag_s = max((member.observation_lag_s for member in self.choice.members), default=0.0)
+        exit_lag_s = lag_s if self._fault.is_deadly else 0.0
+        window_s = self._fault.window_s(self._injection) + exit_lag_s
+        deadline = time.monotonic() + window_s
+        seen: list[str | None] = []
+        while time.monotonic() < deadline:
+            seen = list(self._fault.evidence(self._injection))
+            if all(seen) or self._abandoned.is_set():
+                break
+            if self._heal_now.is_set():  # not by its time: the load is over, or somebody heals it
+                deadline = min(deadline, time.monotonic() + self._fault.effect_within_s + exit_lag_s)
+            time.sleep(LOOK_AGAIN_S)
+        self._injected_at = time.monotonic()
+        record.observed = "; ".join(text for text in seen if text)
+        if seen and all(seen):
+            record.took_effect = True
+            # Nobody knows when a command of the user's took effect; it may go on long after that.
+            record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
+            if self._fault.is_gradual:
+                record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
+            if self._fault.is_gradual or self._fault.dates_from_injection or self._is_between_services or lag_s:
+                record.effect_ns = record.requested_ns
+            record.effect_ns = self._injection.in_force_ns or record.effect_ns
+            record.was_checked = not self._injection.memory.get("unseen_effect", False)
+        else:
+            record.error = f"no effect was seen on {self._fault.unseen(self._injection, seen)} within {window_s:g} s"
+            if why := self._fault.why_unseen(self._injection):
+                record.error += f": {why}"
+        self._write()
+        what = record.observed if record.took_effect else record.error
+        self._say(f"{self._describe()}: {what}")
+        self.effect_seen.set()
+
+    def _observe_outage(self, cluster: ClusterTarget) -> None:
+        """Record the seconds from the injection to the next leader, and to the next acknowledged write."""
+        watch = cluster.watch
+        if watch is None:
+            return
+        victims = {member.node_id for member in self.choice.members if isinstance(member, ClusterMember)}
+        acknowledged: list[str] = []
+        # Beside the wait for a leader: one that is back before it was replaced takes writes, and nobody follows it.
+        probing = threading.Thread(target=self._observe_writes, args=(victims, acknowledged), daemon=True)
+        with watch.urgently():
+            start_or_run(probing)
+            said = self._observe_leader(cluster, watch) if self.record.before.get("node") in victims else []
+            join(probing)
+        if said or acknowledged:
+            self._say("; ".join([*said, *acknowledged]))
+        with suppress(OSError):  # `run` writes the record again, and reports the error
+            self._write()
+
+    def _observe_leader(self, cluster: ClusterTarget, watch: ClusterWatch) -> list[str]:
+        record, found = self.record, None
+        while found is None and not self._outage_is_over():
+            if self._healed_for(SETTLED_AFTER_HEAL_S) and cluster.leader() is not None:
+                break
+            found = watch.wait_for_leader(0.1, after_ns=record.requested_ns, min_term=record.before["term"] + 1)
+        if found is None:
+            return []
+        seconds = (found.since_ns - record.requested_ns) / 1e9
+        name = cluster.member_of(found.node).name
+        sentence = f"{name} leads term {found.term} after {show_s(seconds)}"
+        with self._lock:
+            record.figures["new_leader_s"] = round(seconds, 4)
+            record.observed += f"; {sentence}"
+            record.after = {"leader": name, "term": found.term, "node": found.node}
+        return [sentence]
+
+    def _observe_writes(self, victims: set[int], said: list[str]) -> None:
+        if self._probe is None:
+            return
+        try:
+            acknowledged_ns = self._probe.first_acknowledged_ns(
+                float("inf"),
+                avoid=lambda: set() if self._healed.is_set() else victims,
+                give_up=self._outage_is_over,
+            )
+        except OSError as error:
+            self._say(f"the probe's write could not be recorded: {error.strerror or error}")
+            return
+        if acknowledged_ns is not None:
+            seconds = (acknowledged_ns - self.record.requested_ns) / 1e9
+            with self._lock:
+                # `first_ack_s` is provisional: after the run the users' own figure replaces it.
+                self.record.figures["probe_ack_s"] = self.record.figures["first_ack_s"] = round(seconds, 4)
+            said.append(f"probe write acknowledged after {show_s(seconds)}")
+
+    def _outage_is_over(self) -> bool:
+        return self._abandoned.is_set() or self._healed_for(OBSERVE_AFTER_HEAL_S)
+
+    def _healed_for(self, seconds: float) -> bool:
+        return self.record.healed_ns is not None and time.monotonic_ns() - self.record.healed_ns > seconds * 1e9
+
+    def _wait_for_heal_time(self) -> None:
+        if self._fault.is_instant or self._injection._over_ns:
+            return
+        rest_s = self._injection.heal_after_s
+        in_force_ns = self._injection.in_force_ns
+        if rest_s is not None and (in_force_ns or self._fault.heals_from_injection or self._is_between_services):
+            rest_s = max(rest_s - (time.monotonic_ns() - (in_force_ns or self.record.requested_ns)) / 1e9, 0.0)
+        if self.record.took_effect or rest_s is not None:
+            self._heal_now.wait(rest_s)
+
+    def _heal(self) -> None:
+        problems: list[str] = []
+        more = line = ""
+        try:
+            more += self._fault.end(self._injection)
+            line = self._fault.healed(self.choice.members)
+        except (Exception, SystemExit) as error:  # a bug there must not leave the victims unhealed
+            problems.append(_message(self.record.kind, error))
+        for member in tuple(self._injection.may_exit):
+            member.process.wait_until_reported()
+        self._injection.may_exit.clear()
+        if not self._fault.hits_members:
+            for member in (member for target in self._injection.targets for member in target.members):
+                member.process.wait_until_reported()
+        more += "".join(self._restart(member, problems) for member in list(self._ended))
+        threads = [
+            threading.Thread(target=self._heal_one, args=(m, problems), daemon=True) for m in self.choice.members
+        ]
+        for thread in threads:
+            start_or_run(thread)
+        for thread in threads:
+            join(thread)
+        with self._lock:
+            self.record.healed_ns = self._injection._over_ns or time.monotonic_ns()
+            self.record.observed += more + self._injection.memory.get("after", "")
+            self.record.observed = self.record.observed.removeprefix("; ")
+            if problems:
+                self.record.error = "; ".join([*([self.record.error] if self.record.error else []), *problems])
+        self._healed.set()
+        if line := "; ".join(problems) or line:
+            self._say(line)
+        self._write()
+
+    def _restart(self, member: Member, problems: list[str]) -> str:
+        """Start a member that a command has ended, unless `heal` has started a server in its place."""
+        ended = f"; {member.name} {member.process.describe_end()}"
+        deadline = time.monotonic() + (REPLACED_WITHIN_S if "heal" in self._injection.options else 0.0)
+        while not self._abandoned.is_set() and member.process.pid is None and not member.answers():
+            if time.monotonic() < deadline:
+                time.sleep(LOOK_AGAIN_S)
+                continue
+            try:
+                member.start()
+            except TargetError as error:
+                problems.append(f"{member.name} did not recover: {error}")
+                break
+            return f"{ended} and was restarted"
+        return ended
+
+    def _heal_one(self, member: Member, problems: list[str]) -> None:
+        if self._abandoned.is_set():
+            member.process.resume()
+            return
+        try:
+            self._fault.heal_one(self._injection, member)
+        except (Exception, SystemExit) as error:  # it would be lost with this thread
+            problems.append(f"{member.name} did not recover: {_message(self.record.kind, error)}")
+            return
+        if not wait_until_back(self.choice.cluster, member, self._injection):
+            problems.append(f"{member.name} is running, but found no leader within {BACK_WITHIN_S:g} s")
+
+    def _report(self, event: str) -> None:
+        with self._lock:
+            self.record.observed += f"; {event}"
+        self._say(event)
+
+    def _describe(self) -> str:
+        record = self.record
+        if not self._fault.hits_members:
+            return f"{record.how} against {record.chosen}"
+        if self._is_between_services:
+            return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"
+        led = record.before.get("leader")
+        if led is not None and led == record.chosen:
+            return f"{record.kind} leader {led} (term {record.before['term']})"
+        return f"{record.kind} {record.chosen}"
+
+    def _write(self) -> None:
+        with self._lock:
+            self._write_record(self.record)
+
+
+def _message(kind: str, error: BaseException) -> str:
+    """What the record says about an exception in a method of this kind of fault."""
+    return str(error) if isinstance(error, NoEffect | TargetError) else CATALOGUE.explain(kind, error)
+
+
+def cluster_state(cluster: ClusterTarget | None) -> dict[str, Any]:
+    """`{"leader": "n1", "term": 3, "node": 1}`, the leader None while there is none; empty without leadership."""
+    if cluster is None or not cluster.has_leader or cluster.watch is None:
+        return {}
+    found = cluster.leader()
+    if found is None:
+        return {"leader": None, "term": cluster.watch.term(), "node": None}
+    return {"leader": cluster.member_of(found.node).name, "term": found.term, "node": found.node}

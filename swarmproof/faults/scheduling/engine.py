@@ -1,0 +1,334 @@
+"""The engine: carries out a schedule and live requests, one decision at a time, and heals everything in the end.
+
+A cluster fault is decided only while the cluster has a leader and every earlier victim of it is back; until then the
+engine waits, and the record says so. What was not injected before the end of the load did not take effect.
+"""
+
+import itertools
+import random
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+
+from swarmproof.core.registry import PluginError
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import Fault, Injection
+from swarmproof.faults.kinds.commands import Commands
+from swarmproof.faults.needs import Wiring
+from swarmproof.faults.preconditions import check_live
+from swarmproof.faults.scheduling.active import ActiveFault
+from swarmproof.faults.scheduling.probe import Probe
+from swarmproof.faults.scheduling.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
+from swarmproof.faults.scheduling.triggers import Moment, NotReached, Resumption
+from swarmproof.faults.selection import (
+    CLUSTER_SELECTORS,
+    Choice,
+    NotNow,
+    candidates,
+    choose,
+    hit_by,
+    normal_target,
+    split_target,
+)
+from swarmproof.faults.variants import implementation, use_of
+from swarmproof.records.periods import show_s
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.targets.base import Target
+from swarmproof.targets.network.links import Network
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
+from swarmproof.targets.runtime.node import Node, State
+
+LOOK_AGAIN_S = 0.02
+# A live request does not wait for ever for a leader to kill.
+LIVE_WAIT_S = 10.0
+# Longer than most effects take to be seen or given up, shorter than whoever asked waits for the answer.
+EFFECT_WAIT_S = 50.0
+# An interrupted run waits this long for the `heal` of plugins, and then stops its targets anyway.
+HEAL_BEFORE_SHUTDOWN_S = 15.0
+# A schedule counts from 1; live requests come at any time, and must not take a number that it has given away.
+FIRST_LIVE_ID = MAX_SCHEDULED + 1
+_DOWN = (State.NOT_STARTED, State.EXITED)
+LOAD_IS_OVER = "the load is over: faults cannot be injected during the final reads and checks"
+
+
+class FaultRefused(ValueError):
+    """A live request that is not injected, and leaves no record; the text is one sentence."""
+
+
+class FaultEngine:
+    """One per run. `write` stores a record (again each time it changes), `say` prints a line."""
+
+    def __init__(
+        self,
+        targets: Sequence[Target],
+        *,
+        seed: int,
+        write: Callable[[FaultRecord], None],
+        say: Callable[[str], None],
+        probes: Mapping[str, Probe] | None = None,
+        link_control: Network | None = None,
+        operations: Callable[[], int] = lambda: 0,
+        commands: Commands | None = None,
+        successes: Callable[[], int] = lambda: 0,
+        wiring: Mapping[str, Wiring] | None = None,
+    ) -> None:
+        """`operations` counts the load's operations so far. `wiring` says how the plan connects the targets."""
+        self._targets = targets
+        self._seed = seed
+        self._write = write
+        self._say = say
+        self._probes = probes or {}
+        self._link_control = link_control
+        self._operations = operations
+        self._successes = successes
+        self._commands = commands
+        self._wiring = wiring
+        self._lock = threading.Lock()
+        self._deciding = threading.Lock()
+        self._active: list[ActiveFault] = []
+        self._live_ids = itertools.count(FIRST_LIVE_ID)
+        self._ending = threading.Event()
+        self._load_start_ns: int | None = None
+        #: Returns why scheduled faults must wait, or "".
+        self.hold: Callable[[], str] = str
+        self._scheduler: threading.Thread | None = None
+        self._waiting: list[threading.Thread] = []
+
+    def begin(self, schedule: Sequence[ScheduledFault], load_start_ns: int) -> None:
+        """Carry out `schedule` from now on; its times count from `load_start_ns` (monotonic)."""
+        self._load_start_ns = load_start_ns
+        self._scheduler = threading.Thread(target=self._follow, args=(list(schedule),), name="faults", daemon=True)
+        self._scheduler.start()
+
+    def inject(self, kind: str, target: str, heal_after_s: float | None = None) -> FaultRecord:
+        """Carry out one fault now; gives its record when its effect was seen. Errors: see `inject_spec`."""
+        return self.inject_spec(FaultSpec(kind, normal_target(target), at_s=0.0, heal_after_s=heal_after_s))
+
+    def inject_spec(self, spec: FaultSpec) -> FaultRecord:
+        """As `inject`, with options and toxics.
+
+        Errors, all without a record: FaultMistake and NoSuchTarget when it can never be done here, FaultRefused when
+        it cannot be done now.
+        """
+        check_spec(spec)
+        refuse_command(spec.kind, spec.options)
+        check_live(spec, self._targets, self._link_control, self._wiring)
+        number = next(self._live_ids)
+        record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
+        active = self._start_when_allowed(record, spec, is_live=True)
+        if active is None:
+            raise FaultRefused(f"{spec.kind} {spec.target} was not injected: {record.error}")
+        active.effect_seen.wait(EFFECT_WAIT_S)
+        return record
+
+    def heal(self, name: str | None = None) -> list[str]:
+        """Heal all active faults, or those of one process; waits, and gives the names of what was healed."""
+        healed = [
+            active
+            for active in self._unfinished()
+            if name in (None, active.record.chosen) or name in {m.name for m in active.choice.members}
+        ]
+        for active in healed:
+            active.heal_now()
+        for active in healed:
+            active.done.wait()
+        return [active.record.chosen for active in healed]
+
+    def end_load(self) -> None:
+        """The load is over: nothing new begins, everything is healed. Returns when that is done. Idempotent."""
+        with self._deciding:  # what was decided before is among those to be healed
+            self._ending.set()
+        if self._scheduler is not None:
+            self._scheduler.join()
+        for waiting in self._waiting:
+            waiting.join()
+        self.heal()
+
+    def abandon(self) -> None:
+        """The targets are about to be stopped: restart nothing, and wait only for heals that stopping cannot do."""
+        with self._deciding:  # a fault that is being started is among the abandoned
+            self._ending.set()
+        abandoned = self._unfinished()
+        for active in abandoned:
+            active.abandon()
+        deadline = time.monotonic() + HEAL_BEFORE_SHUTDOWN_S
+        for active in abandoned:
+            kind, fault = active.record.kind, active._fault
+            if not fault.hits_members:  # nobody else will heal what is not ours
+                active.done.wait()
+            elif fault._heals_before_shutdown and not active.done.wait(max(deadline - time.monotonic(), 0)):
+                self._say(
+                    f"{CATALOGUE.plugin(kind) or kind}: the fault was not healed within {HEAL_BEFORE_SHUTDOWN_S:g} s"
+                )
+
+    def active(self) -> list[FaultRecord]:
+        """The records of faults that are not healed yet."""
+        return [active.record for active in self._unfinished()]
+
+    def explains_death(self, child: Node) -> bool:
+        """Whether an active fault accounts for the end of this process."""
+        members = [member for target in self._targets for member in target.members if member.process is child]
+        return any(active.explains_death(member) for member in members for active in self._unfinished())
+
+    # The schedule.
+
+    def _follow(self, schedule: list[ScheduledFault]) -> None:
+        assert self._load_start_ns is not None
+        for scheduled in schedule:
+            due_ns = self._load_start_ns + int(scheduled.due_s * 1e9)
+            spec = scheduled.spec
+            record = FaultRecord(
+                scheduled.id, spec.kind, spec.target, requested_ns=due_ns, elapsed_s=scheduled.due_s, how=spec.how
+            )
+            if self._ending.wait(max((due_ns - time.monotonic_ns()) / 1e9, 0.0)):
+                record.error = f"the load ended before it was due at {show_s(scheduled.due_s)}"
+                self._write(record)
+                continue
+            if scheduled.spec.is_conditional:  # it must not keep the others waiting
+                thread = threading.Thread(
+                    target=self._carry_out, args=(record, scheduled.spec), name=f"await-{record.id}", daemon=True
+                )
+                try:
+                    thread.start()
+                    self._waiting.append(thread)
+                except (RuntimeError, MemoryError):
+                    record.error = OUT_OF_MEMORY
+                    self._write(record)
+            else:
+                self._carry_out(record, scheduled.spec)
+
+    def _carry_out(self, record: FaultRecord, spec: FaultSpec) -> None:
+        try:
+            met = Moment(spec, self._targets, self._operations).wait(self._ending)
+        except NotReached as error:
+            record.error = str(error)
+        else:
+            if self._start_when_allowed(record, spec, met) is not None:
+                return
+        self._write(record)
+        self._say_when(f"{record.kind} {record.target}: not injected, {record.error}")
+
+    def _start_when_allowed(
+        self, record: FaultRecord, spec: FaultSpec, met: str = "", *, is_live: bool = False
+    ) -> ActiveFault | None:
+        """Choose the nodes and inject as soon as that is allowed; None if it never was (the record says why)."""
+        rng = random.Random(f"{self._seed}/victim/{record.id}")
+        try:
+            for target in self._targets:
+                target._permit(use_of(spec, self._hit_by(spec)))
+        except TargetError as error:
+            record.error = str(error)
+            return None
+        began = time.monotonic()
+        reasons: list[str] = []
+        resumption = Resumption(self._successes)
+        is_planned_kill = self._fault_for(spec).is_deadly and not is_live
+        while True:
+            with self._deciding:  # a live request and the schedule must not each take half of a quorum
+                is_over = self._ending.is_set()
+                refused = self._in_the_way_of(spec.selection) if is_live else ""
+                try:
+                    choice = self._choose(spec, rng)
+                    reason = ("" if is_live else self.hold()) or self._not_yet(record.target, choice)
+                    if is_planned_kill and reasons and not reason and resumption.is_pending(choice.cluster):
+                        reason = "no request had succeeded again"
+                except NotNow as error:
+                    reason = str(error)
+                except PluginError as error:
+                    record.error = str(error)
+                    return None
+                if not (reason or refused or is_over):
+                    record.why = choice.why + (f"; {met}" if met else "")
+                    if reasons:
+                        record.why += f"; waited {show_s(time.monotonic() - began)} because {', then '.join(reasons)}"
+                    return self._start(record, spec, choice, rng)
+            if refused or (is_over and not reason):
+                record.error = refused or LOAD_IS_OVER
+                return None
+            if reason not in reasons:
+                reasons.append(reason)
+            if is_over or (is_live and time.monotonic() - began > LIVE_WAIT_S):
+                record.error = f"waited {show_s(time.monotonic() - began)} without success because {reason}"
+                return None
+            self._ending.wait(LOOK_AGAIN_S)
+
+    def _hit_by(self, spec: FaultSpec) -> Sequence[Target]:
+        return hit_by(spec.selection, self._targets) if CATALOGUE[spec.kind].hits_members else ()
+
+    def _fault_for(self, spec: FaultSpec) -> Fault:
+        return implementation(spec.kind, self._hit_by(spec))
+
+    def _choose(self, spec: FaultSpec, rng: random.Random) -> Choice:
+        fault = self._fault_for(spec)
+        if not fault.hits_members:
+            return Choice((), "the plan specifies the command", None)
+        choice = choose(self._targets, spec.selection, rng)
+        with CATALOGUE.blaming(spec.kind, passing=(NotNow,)):
+            return fault.widen(choice, rng)
+
+    def _in_the_way_of(self, target: str) -> str:
+        """Why a live fault on `target` is not even waited for; "" for nothing.
+
+        A second request for the same node is probably a duplicate, and a node that is down cannot be hit.
+        """
+        if self._ending.is_set():
+            return LOAD_IS_OVER
+        members = candidates(self._targets, target)
+        for active in self._unfinished():
+            if active.silences and any(member in members for member in active.choice.members):
+                victims = ", ".join(member.name for member in active.choice.members)
+                return f"{active.record.kind} {victims} is active; wait until it is healed, or heal it"
+        down = sorted(member.name for member in members if member.process.state in _DOWN and not member._is_external)
+        return f"{', '.join(down)} is not running" if down else ""
+
+    def _not_yet(self, target: str, choice: Choice) -> str:
+        """Why the chosen nodes must not get a fault yet; empty if they may."""
+        down = {member.name for active in self._unfinished() if active.silences for member in active.choice.members}
+        members = choice.members
+        of_the_cluster = split_target(target)[0] in CLUSTER_SELECTORS
+        if of_the_cluster and choice.cluster is not None:
+            members = choice.cluster.members  # a quorum is not to be lost by two faults that each would leave one
+        waiting_for = [
+            member.name for member in members if member.name in down or (of_the_cluster and member.process.pid is None)
+        ]
+        return f"{', '.join(waiting_for)} had not recovered yet" if waiting_for else ""
+
+    def _start(self, record: FaultRecord, spec: FaultSpec, choice: Choice, rng: random.Random) -> ActiveFault:
+        injection = Injection(
+            record.id,
+            choice,
+            dict(spec.options),
+            spec.toxics,
+            spec.links,
+            spec.heal_after_s,
+            rng,
+            self._link_control,
+            self._targets,
+            record.target,
+            self._commands,
+        )
+        active = ActiveFault(
+            record,
+            self._fault_for(spec),
+            injection,
+            load_start_ns=self._load_start_ns,
+            probe=self._probes.get(choice.cluster.name) if choice.cluster is not None else None,
+            write=self._write,
+            say=self._say_when,
+        )
+        with self._lock:
+            self._active.append(active)
+        active.start()
+        return active
+
+    def _say_when(self, text: str) -> None:
+        """With the seconds since the load began, when there is one."""
+        if self._load_start_ns is not None:
+            text = f"{(time.monotonic_ns() - self._load_start_ns) / 1e9:6.1f} s  {text}"
+        self._say(text)
+
+    def _unfinished(self) -> list[ActiveFault]:
+        with self._lock:
+            self._active = [active for active in self._active if not active.done.is_set()]
+            return list(self._active)

@@ -1,0 +1,264 @@
+"""The faults check: each fault took effect, and there was something for it to break.
+
+A fault that silently did not happen, or that hit an idle system, proves nothing: then the answer is ``unknown``.
+Slow users are not idle: the time in which load is expected before a fault grows with their pauses.
+"""
+
+from typing import Any
+
+import numpy as np
+
+from swarmproof.core.listing import some_clauses
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.deploys import coverage_of
+from swarmproof.judge.checks.availability.liveness import recorded_types
+from swarmproof.judge.checks.availability.queued_messages import queued_at
+from swarmproof.judge.counterexamples.explain import moment_of
+from swarmproof.judge.history import Ints
+from swarmproof.judge.outages.affected import Clients
+from swarmproof.judge.run_events import Activity
+from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.run.faults import (
+    _FILES_ELSEWHERE,
+    _HTTP_REPLACED,
+    _HTTP_UNPARSED_BYTES,
+    _HTTP_UNSAFE,
+    FaultRecord,
+)
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.service_kinds import FAILED_HEAL
+
+NAME = "faults"
+_QUEUE = "queue"
+
+#: Writes acknowledged this shortly before a kill are the ones that a careless server loses.
+AT_RISK_MS = 100
+#: As many of them must there be: one is what it takes for a loss to be seen.
+MIN_WRITES_AT_RISK = 1
+#: Something must have succeeded this shortly before any fault.
+LOAD_BEFORE_S = 2
+#: Users have stalled when they are silent for this many times their longest pause outside the faults.
+_STALL_FACTOR = 3
+#: Fewer pauses than this do not show how long one may be, so `LOAD_BEFORE_S` is the least that is allowed.
+_MIN_PAUSES = 20
+#: The pace of requests is read this far around a fault.
+_PACE_WITHIN_S = 120
+#: What is missing is told for so many faults; the evidence has all.
+GAPS_SHOWN = 3
+
+#: The kinds that end a node, for stored runs whose fault records lack `is_deadly`.
+DEADLY = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
+
+
+def check(case: Case) -> Check:
+    info, faults = case.info, case.faults
+    planned = len(faults) if info.planned_faults is None else info.planned_faults
+    skipped: tuple[str, ...] = ()
+    if info.interrupted:  # stopped by hand: it is judged on what happened
+        faults = [fault for fault in faults if fault.took_effect or fault.chosen]
+        ids = {one.id for one in info.schedule or ()}
+        unreached = max(len(ids - {fault.id for fault in faults}), max(planned, len(case.faults)) - len(faults))
+        skipped = (f"{plural(unreached, 'planned fault')}: the run was stopped first",) if unreached else ()
+        planned = len(faults)
+    if not faults and not planned:
+        reason = "the run was stopped before any fault" if skipped else "no faults were planned"
+        return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
+    gaps: list[str] = []
+    unhealed: list[Observation] = []
+    details: list[dict[str, Any]] = []
+    effective = 0
+    for fault in faults:
+        gap, detail = _judge(case, fault)
+        if deploy := coverage_of(case, fault):
+            gap, skipped = deploy.gap or gap, skipped + deploy.not_checked
+            detail["succeeded_after_rollout"] = deploy.succeeded
+        effective += fault.took_effect
+        details.append(detail)
+        if gap:
+            gaps.append(f"{_title(case, fault)} {gap}")
+        if fault.took_effect and fault.error:  # the system that was judged was not whole
+            detail["error"] = fault.error
+            text = f"{_title(case, fault)} was not healed as planned: {fault._error_line}"
+            unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
+        if fault.took_effect and (unparsed := fault.figures.get(_HTTP_UNPARSED_BYTES)):
+            skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
+        if fault.figures.get(_HTTP_REPLACED) and fault.figures.get(_HTTP_UNSAFE) == 0:
+            skipped += (f"idempotency under {_title(case, fault)}: it replaced only replies to GET, HEAD or OPTIONS",)
+        if age_ms := detail.get("newest_write_age_ms"):
+            age = lasting(age_ms * 1_000_000)
+            skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)
+        if detail.get("messages_at_risk") == 0:
+            skipped += (f"the loss of messages in {_title(case, fault)}: every queue was empty",)
+    if not gaps and _only_empty_queues_were_hit(case, details):
+        gaps.append("every queue was empty at each kill, so no message was at risk; send more than is received")
+    if planned > len(case.faults):
+        gaps.append(f"only {len(case.faults)} of {planned} planned faults were injected")
+    evidence: dict[str, Any] = {
+        "planned": max(planned, len(faults)),
+        "recorded": len(faults),
+        "took_effect": effective,
+        "unexpected_deaths": list(info.unexpected_deaths or ()),  # the check `services` decides on them
+        "faults": details,
+    }
+    unseen = sum(fault.took_effect and not fault.was_checked for fault in faults)
+    words = f"; {unseen} not verified (a command without a check)" if unseen else ""
+    skipped += (f"the effect of {plural(unseen, 'command fault')} without a check",) if unseen else ()
+    verdict, reason = VALID, f"{effective} of {len(faults)} faults took effect{words}"
+    if gaps:
+        verdict, reason, evidence["gaps"] = UNKNOWN, some_clauses(gaps, GAPS_SHOWN), gaps
+    nodes = tuple(sorted({name for fault in faults if fault.chosen for name in fault.chosen.split(", ")}))
+    before = sum(detail.get("succeeded_before", 0) for detail in details)
+    examined = Examined(before, "requests just before a fault", nodes)
+    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(unhealed))
+
+
+def _only_empty_queues_were_hit(case: Case, details: list[dict[str, Any]]) -> bool:
+    held = [detail["messages_at_risk"] for detail in details if "messages_at_risk" in detail]
+    is_needed = case.workloads == [_QUEUE] and case.required("writes_before_kill", MIN_WRITES_AT_RISK) > 0
+    return is_needed and bool(held) and not any(held)
+
+
+def is_on_cluster(fault: FaultRecord) -> bool:
+    """Whether a fault hit a cluster whose leadership the supervisor follows."""
+    return "term" in fault.before
+
+
+def _hits_recorded_users(case: Case, fault: FaultRecord) -> bool:
+    """Whether its target serves users whose writes are recorded; of other requests nobody knows which ones write."""
+    types = recorded_types(case)
+    if not types or is_on_cluster(fault) or case.latency is None:
+        return bool(types)
+    names = Clients(case.facts, case.latency.operations()).affected_by(fault).operations
+    return any(name.partition(" ")[0] in types for name in names)
+
+
+def _is_timed_by_users_commits(case: Case, fault: FaultRecord) -> bool:
+    """The supervisor waits for a commit before it kills a cluster's node. An application's may be any write."""
+    is_indirect = case.clients.is_elsewhere(fault) or case.clients.is_behind_a_service(fault)
+    is_timed = is_on_cluster(fault) and not fault.before.get("hides_commits")
+    return is_timed and not is_indirect and recorded_types(case) != {LEDGER}
+
+
+def _title(case: Case, fault: FaultRecord) -> str:
+    at_s = case.seconds(moment_of(fault))
+    return f"the fault at {at_s:.1f} s ({fault.kind} {fault.chosen or fault.target})"
+
+
+def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
+    """What is missing for this fault to prove anything ("" when nothing), and the figures."""
+    detail: dict[str, Any] = {
+        "id": fault.id,
+        "kind": fault.kind,
+        "chosen": fault.chosen,
+        "took_effect": fault.took_effect,
+        "observed": fault.observed,
+    }
+    if not fault.took_effect:
+        return f"did not take effect{': ' + fault._error_line if fault.error else ''}", detail
+    if fault.figures.get(_FILES_ELSEWHERE):
+        advice = "keep such files in the data folder, or log to standard output"
+        return f"did not reach all files ({fault.observed}); {advice}", detail
+    if case.clients.misses(fault):
+        detail["succeeded_before"] = 0
+        return "was injected without load: neither the users nor another target use that cluster", detail
+    succeeded = _successes_before(case, fault.requested_ns) or _successes_of_slow_users(case, fault.requested_ns)
+    detail["succeeded_before"] = succeeded
+    if not succeeded:
+        return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
+    if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
+        within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
+        at_risk, read_back = _writes_at_risk(case, fault, within_ms)
+        is_pace_allowed = case.required("writes_before_kill", 0) < 1  # a stated number keeps its window
+        if not at_risk and is_pace_allowed and (age_ms := _pause_before_ms(case, fault)):
+            detail["newest_write_age_ms"] = age_ms
+            at_risk, read_back = _writes_at_risk(case, fault, age_ms)
+        detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back
+        if messages := case.events.others.get(_QUEUE):
+            detail["messages_at_risk"] = queued_at(messages, moment_of(fault))
+        needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)
+        if at_risk < needed:
+            seen = f"{at_risk} writes were" if at_risk else "no write was"
+            why = f"had too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
+            return why, detail
+        if read_back < at_risk:
+            return (
+                f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards",
+                detail,
+            )
+    return "", detail
+
+
+def _successes_before(case: Case, at_ns: int) -> int:
+    history = case.history
+    since = at_ns - LOAD_BEFORE_S * NS_PER_S
+    kv = int(np.count_nonzero((history.status == 0) & (history.ret >= since) & (history.ret <= at_ns)))
+    written = case.events.ledger_acknowledgements
+    recorded = kv + int(np.count_nonzero((written >= since) & (written <= at_ns)))
+    if case.latency is None:
+        return recorded
+    first, stop = since // NS_PER_S, at_ns // NS_PER_S + 1
+    flowing = case.latency.evidence.streams.flowing_seconds().intersection(range(first, stop))
+    return max(recorded, case.latency.outcomes(None, first, stop)[0] or len(flowing))
+
+
+def _successes_of_slow_users(case: Case, at_ns: int) -> int:
+    """The successes of the last second that had any, if nothing failed since and such pauses are usual."""
+    if (latency := case.latency) is None:
+        return 0
+    now = at_ns // NS_PER_S
+    seconds = range(max(now - _PACE_WITHIN_S, case.start_ns // NS_PER_S), now + _PACE_WITHIN_S)
+    outcomes = {second: latency.outcomes(None, second, second + 1) for second in seconds}
+    flowing = latency.evidence.streams.flowing_seconds()
+    active = [second for second in seconds if any(outcomes[second][:3]) or second in flowing]
+    last = max((second for second in active if second < now), default=None)
+    if last is None or (now - last) * NS_PER_S > _usual_pause_ns(case, np.array(active, np.int64) * NS_PER_S):
+        return 0
+    return outcomes[last][0] or int(last in flowing and not any(outcomes[last][1:3]))
+
+
+def _pause_before_ms(case: Case, fault: FaultRecord) -> int:
+    """The age of the newest acknowledged write at the fault, if the users pause that long anyway; otherwise 0."""
+    history, done = case.history, case.events.activity
+    times = np.sort(np.concatenate([history.ret[history.is_acknowledged_write], done.ret[done.changes & done.is_ok]]))
+    earlier = times[times <= fault.requested_ns]
+    failures = np.sort(np.concatenate([history.call[history.status != 0], done.call[~done.is_ok]]))
+    if not len(earlier) or (age_ns := fault.requested_ns - int(earlier[-1])) > _usual_pause_ns(case, times, failures):
+        return 0
+    return age_ns // 1_000_000 + 1
+
+
+def _usual_pause_ns(case: Case, times: Ints, failures: Ints | None = None) -> int:
+    """How long users who were served at these sorted times may be silent without having stalled.
+
+    A pause that has a fault or one of the sorted `failures` in it is an outage, and does not count.
+    """
+    begins, ends = times[:-1], times[1:]
+    is_healthy = np.ones(len(begins), bool)
+    if failures is not None:
+        is_healthy &= np.searchsorted(failures, begins) == np.searchsorted(failures, ends)
+    for fault in case.fault_periods:
+        is_healthy &= (ends < fault.requested_ns) | (begins > (fault.healed_ns or np.inf))
+    pauses = (ends - begins)[is_healthy]
+    least_ns = LOAD_BEFORE_S * NS_PER_S if len(pauses) < _MIN_PAUSES else 0
+    return max(least_ns, _STALL_FACTOR * int(pauses.max(initial=0)))
+
+
+def _writes_at_risk(case: Case, fault: FaultRecord, within_ms: int) -> tuple[int, int]:
+    """Writes acknowledged just before a kill, and how many of their keys were read afterwards."""
+    history = case.history
+    moment = moment_of(fault)
+    since = fault.requested_ns - within_ms * 1_000_000
+    rows = np.flatnonzero(history.is_acknowledged_write & (history.ret >= since) & (history.ret <= moment))
+    reads = np.flatnonzero(history.is_read & (history.call > moment))
+    read_back = np.isin(history.key[rows], history.key[reads])
+    more, more_read_back = _changes_at_risk(case.events.activity, since, moment)
+    return len(rows) + more, int(np.count_nonzero(read_back)) + more_read_back
+
+
+def _changes_at_risk(done: Activity, since: int, moment: int) -> tuple[int, int]:
+    """The same of more than keys, where one read may show everything."""
+    at_risk = int(np.count_nonzero(done.changes & done.is_ok & (done.ret >= since) & (done.ret <= moment)))
+    is_read_back = bool((done.reads & done.is_ok & (done.call > moment)).any())
+    return at_risk, at_risk * is_read_back

@@ -1,0 +1,319 @@
+"""The liveness check: did everything that once worked keep working, or work again by the recovery deadline?
+
+The request names are judged by their outages, after faults (`Case.impacts`) and without one (`Case.unplanned_outages`).
+Each is an observation. Two kinds of write have no request name of their own, so after a fault they are looked up in
+the history: those that share a name with reads, as in transactions, and a ledger's writes through a client such as
+psycopg, which reports no requests to Locust.
+"""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import replace
+from pkgutil import resolve_name
+from typing import Any
+
+import numpy as np
+
+from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability import outages as outages_module
+from swarmproof.judge.history import NEVER, STATUS_OK
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.outages.affected import WITH_HISTORY
+from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
+from swarmproof.judge.outages.impact import Impact, Outage, State
+from swarmproof.judge.run_events import Activity, Ints
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.workloads import installed
+
+NAME = "liveness"
+
+_NO_OUTAGE = "no outage"
+
+#: A sentence lists so many request names; the evidence has all.
+NAMES_SHOWN = 3
+#: A write sent less than this (or half the bound) before the deadline says nothing about whether the store recovered.
+FAIR_CHANCE_NS = NS_PER_S
+
+
+def check(case: Case) -> Check:
+    """Check the recovery from each fault that took effect, and report all outages as observations."""
+    unplanned = case.unplanned_outages
+    if case.impacts:
+        result = _check_faults(case, case.impacts)
+    elif unplanned and case.latency is not None:
+        examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
+        result = Check(NAME, VALID, "", examined=examined)
+    else:
+        return Check(NAME, NOT_APPLICABLE, "no fault took effect, and no outage was found")
+    if not unplanned:
+        return result
+    summary = outages_module.summary(unplanned)
+    return replace(
+        result,
+        reason=result.reason or summary,
+        brief=summary if result.brief in ("", _NO_OUTAGE) else f"{result.brief}; {summary}",
+        evidence=result.evidence | {outages_module.EVIDENCE: outages_module.rows(case, unplanned)},
+        observations=(*result.observations, *outages_module.of_incidents(case, unplanned)),
+    )
+
+
+def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
+    """Check that every request name, and the users' writes, recovered from each fault."""
+    accounting = Accounting(case)
+    bound_s = case._recovery_bound_s
+    by_name: dict[str, list[Outage]] = defaultdict(list)
+    for impact in impacts:
+        for name, outage in impact.outages.items():
+            by_name[name].append(outage)
+    observations = list(outages_module.of_impacts(impacts, bound_s))
+    decisive = {
+        one.subject for one in observations if one.kind in outages_module.DECISIVE and not accounting.explanation(one)
+    }
+    names: dict[State, list[str]] = {state: [] for state in State}
+    tolerated: list[str] = []
+    for name, outages in by_name.items():
+        state = _state_of(outages)
+        (tolerated if state in (State.FAILS, State.OPEN) and name not in decisive else names[state]).append(name)
+    requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
+    latency = case.latency or LatencyStore()
+    end_s = latency.span().end_s
+    since_s = int(impacts[-1].healed_s) if impacts[-1].healed_s < end_s else impacts[-1].first
+    untimed = [
+        name for name in names[State.WORKS] if latency._untimed(name, since_s) and not latency._responses(name, since_s)
+    ]
+    names[State.WORKS] = [
+        name for name in names[State.WORKS] if name not in untimed and _shows_recovery(latency, name, since_s)
+    ]
+    verdict, reason = _verdict_on_names(names, impacts[-1], bound_s, end_s - impacts[-1].healed_s)
+    causes = {
+        name: outage.script_cause for name in names[State.OPEN] for outage in by_name[name] if outage.script_cause
+    }
+    if causes and verdict == UNKNOWN:
+        omissions = "; ".join(dict.fromkeys(cause.omission.value for cause in causes.values()))
+        reason = f"{_listed(list(causes))} did not recover in time, but {omissions}"
+    if tolerated and not decisive:
+        verdict, reason = VALID, f"{_listed(tolerated)} did not recover, which is tolerated"
+    elif by_name and verdict == UNKNOWN and not decisive:
+        observations.append(outages_module.of_others("", UNKNOWN, reason))
+    brief = _longest_outage(impacts, requests) if requests else reason
+    evidence: dict[str, Any] = {"bound_s": bound_s, "requests": requests}
+    examined = sum(latency.outcomes(None, impacts[0].first)[:3])
+    if writes := _check_writes(case, bound_s):
+        evidence |= writes.evidence
+        examined = examined or writes.evidence["writes_tried_after"]
+        is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
+        if is_worse:
+            observations.append(outages_module.of_others("writes", writes.verdict, writes.reason))
+            is_worse = not accounting.explanation(observations[-1])
+        if is_worse or (writes.verdict == VALID and not by_name):
+            verdict, reason = writes.verdict, writes.reason
+        if verdict != VALID and not (names[State.FAILS] or names[State.OPEN]):
+            brief = reason
+    of_ledgers = _unrecovered_writes(case, impacts) if verdict == VALID else []
+    observations += of_ledgers
+    if ledgers := [one.subject for one in of_ledgers if not accounting.explanation(one)]:
+        verdict, evidence["unrecovered_ledgers"] = UNKNOWN, ledgers
+        reason = brief = f"writes to {_listed(ledgers)} had not recovered when the load ended"
+    not_checked = []
+    if untimed:
+        not_checked.append(f"recovery of {_listed(untimed)}: no success after the fault has a response time")
+    for is_push, why in ((False, "not requested again"), (True, "none arrived")):
+        if untried := [
+            name for name in names[State.UNTRIED] if (latency.evidence.role_of(name) is Role.PUSH) == is_push
+        ]:
+            not_checked.append(f"recovery of {_listed(untried)}: {why} after the fault")
+    if by_name and impacts[-1].healed_s >= end_s:
+        not_checked.append("requests after the last heal: the load ended first")
+    elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < impacts[-1].healed_s:
+        not_checked.append("ledger writes after the last heal: none was acknowledged")
+    from_s = round(case.seconds(impacts[0].fault.requested_ns), 3)
+    period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
+    result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, not_checked=tuple(not_checked))
+    return replace(result, observations=tuple(observations))
+
+
+def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
+    """Errors that a `check` accepted show none, and neither do pushes while every request fails."""
+    if latency.evidence.role_of(name) is not Role.REQUEST:
+        return bool(latency.count_in(Role.REQUEST, OK, since_s)) or not latency.count_in(Role.REQUEST, FAILED, since_s)
+    errors = latency.evidence.seconds_observed(ACCEPTED_ERRORS, name).total()
+    return not errors or errors < latency.outcomes(name)[OK]
+
+
+def _unrecovered_writes(case: Case, impacts: Sequence[Impact]) -> list[Observation]:
+    return [
+        outages_module.of_others(
+            name, UNKNOWN, f"writes to {name} had not recovered when the load ended", has_resumed=True
+        )
+        for name in unrecovered_ledgers(case, impacts)
+    ]
+
+
+def recorded_types(case: Case) -> set[str]:
+    """Return the request types whose operations are recorded one by one."""
+    return {*case.events.workloads, *([] if case.history.final.all() else [WITH_HISTORY])}
+
+
+def _state_of(outages: Sequence[Outage]) -> State:
+    """Return the worst state of a request name over all faults, or else its last."""
+    states = [outage.state for outage in outages]
+    return next((state for state in (State.FAILS, State.OPEN) if state in states), states[-1])
+
+
+def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
+    causes = [outage.script_cause.omission.name.lower() for outage in outages if outage.script_cause]
+    return {
+        "name": name,
+        "outage_s": round(max(outage.longest_s for outage in outages), 3),
+        "failed": sum(outage.failed for outage in outages),
+        "recovered": {State.WORKS: True, State.FAILS: False}.get(_state_of(outages)),
+        **({"script_omitted": causes[0]} if causes else {}),
+    }
+
+
+def _verdict_on_names(names: dict[State, list[str]], last: Impact, bound_s: float, watched_s: float) -> tuple[str, str]:
+    """Return the verdict on the request names and its reason. The load ran for `watched_s` after the `last` heal."""
+    ceased = {name: outage.reason for name, outage in last.outages.items() if outage.has_ceased}
+    probe_s = last.fault.figures.get("probe_ack_s")
+    probe = "" if probe_s is None else f", though the supervisor's probe write succeeded after {probe_s:.1f} s"
+    if failing := names[State.FAILS]:
+        how = "still failing or unanswered"
+        if why := ceased.get(failing[0]):
+            how = f"it ceased while {why}, and was still silent"
+        return INVALID, f"{_listed(failing)} did not recover: {how} {bound_s:g} s after the heal{probe}"
+    if undecided := names[State.OPEN]:
+        if watched_s >= bound_s and all(name in ceased for name in undecided):
+            return UNKNOWN, f"{_listed(undecided)} ceased with the fault, and no later request shows a recovery{probe}"
+        if watched_s >= bound_s:
+            late = f"the load ended {watched_s - bound_s:.1f} s after the deadline of {bound_s:g} s"
+            return UNKNOWN, f"too few requests show whether {_listed(undecided)} recovered: {late}; run it for longer"
+        when = f"{watched_s:.1f} s after the last heal (the deadline is {bound_s:g} s)"
+        when = when if watched_s > 0 else "before the fault was healed"
+        return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}{probe}"
+    if not names[State.WORKS]:
+        return UNKNOWN, "no previously successful request got a response after the last fault"
+    when = "again after the faults" if watched_s > 0 else "when the load ended, before the last fault was healed"
+    return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked {when}"
+
+
+def _longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
+    if unrecovered := impacts[-1].unrecovered:
+        return f"{_listed(unrecovered)} had not recovered when the load ended"
+    worst = max(requests, key=lambda row: row["outage_s"])
+    if not worst["outage_s"]:
+        if impacts[-1].is_observed and any(impact._is_untested for impact in impacts):
+            return "outage not measured: no request succeeded during a fault"
+        return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
+    bound = "" if all(impact.is_exact for impact in impacts) else "up to "
+    return f"longest outage {bound}{worst['outage_s']:.2f} s ({worst['name']})"
+
+
+def _listed(names: Sequence[str]) -> str:
+    return name_some(names, NAMES_SHOWN)
+
+
+def _check_writes(case: Case, bound_s: float) -> Check | None:
+    """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
+    healed = [fault.healed_ns for fault in case.faults if fault.took_effect and fault.healed_ns is not None]
+    writes = _writes(case)
+    if not healed or not len(writes.call):
+        return None
+    last = max(healed)
+    bound_ns = int(bound_s * NS_PER_S)
+    # A write that had waited through the outage counts as well as a new one.
+    ended_after = (writes.ret >= last) & (writes.ret != NEVER)
+    after = (writes.call >= last) | ended_after
+    # One that was called just before the bound could not be acknowledged by then, whatever the store did.
+    chance_ns = min(FAIR_CHANCE_NS, bound_ns // 2)
+    tried = int(np.count_nonzero(after & (writes.call <= last + bound_ns - chance_ns)))
+    done = writes.ret[after & writes.is_ok]
+    evidence: dict[str, Any] = {
+        "last_heal_s": round(case.seconds(last), 3),
+        "writes_tried_after": int(np.count_nonzero(after)),
+        "writes_tried_within_bound": tried,
+        "writes_acknowledged_after": len(done),
+        "bound_s": bound_s,
+    }
+    if len(done):
+        took_s = (int(done.min()) - last) / NS_PER_S
+        evidence["first_write_after_s"] = round(took_s, 3)
+        if took_s <= bound_s:
+            return Check(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal", evidence)
+    watched_s = (_watched_until(case, writes) - last) / NS_PER_S
+    if watched_s * NS_PER_S < chance_ns:
+        return Check(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it", evidence)
+    if not tried:
+        when = "after the last heal" if not after.any() else f"in the {bound_s:g} s after the last heal"
+        return Check(NAME, UNKNOWN, f"no write was tried {when}", evidence)
+    if watched_s < bound_s and not len(done):
+        reason = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
+        return Check(NAME, UNKNOWN, reason, evidence)
+    reason = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
+    if (
+        case.latency
+        and case.workloads == [LEDGER]
+        and (cause := case.impacts[-1].script_cause(case.latency, "", bound_s))
+    ):
+        return Check(NAME, UNKNOWN, f"{reason}, but {cause.omission.value}", evidence)
+    return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
+
+
+def _watched_until(case: Case, writes: Activity) -> int:
+    """Return until when writes were tried: the end of the load, or of the last write if that is later."""
+    last_ns = int(np.where(writes.ret != NEVER, writes.ret, writes.call).max())
+    return max(case.info.load.end_ns or 0, last_ns)
+
+
+def _writes(case: Case) -> Activity:
+    """Return the users' writes of all workloads, whatever their outcome."""
+    history, activity = case.history, case.events.activity
+    writes, others = history.is_write, activity.changes
+    if case.latency is not None and case.latency.end_ns is not None and case.latency.operations():
+        others = others & (activity.call <= case.latency.end_ns)  # draining a queue after the load is no user's write
+    if case.latency is not None and case.latency.operations():
+        others = others & ~case.events.in_ledger  # a ledger's write spans retries, so its requests are checked instead
+    return Activity(
+        np.concatenate([history.call[writes], activity.call[others]]),
+        np.concatenate([history.ret[writes], activity.ret[others]]),
+        np.concatenate([history.status[writes] == STATUS_OK, activity.is_ok[others]]),
+        np.ones(int(writes.sum() + others.sum()), np.bool_),
+        np.concatenate([np.zeros(int(writes.sum()), np.bool_), activity.reads[others]]),
+    )
+
+
+def unrecovered_ledgers(case: Case, impacts: Sequence[Impact]) -> list[str]:
+    """Return the names of the ledgers whose writes succeeded once, and failed, hung or ceased after a fault."""
+    ledgers = _ledgers(case).items()
+    return [name for name, ledger in ledgers if _is_unrecovered(case, impacts, *ledger.writes.times())]
+
+
+def _ledgers(case: Case) -> Any:
+    events = case.events
+    if LEDGER in events.others:
+        return resolve_name(str(installed()[LEDGER].pack))(events.others[LEDGER])
+    return events.packed if events.packed_workload == LEDGER else {}
+
+
+def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowledged: Ints, failed: Ints) -> bool:
+    """Judge one ledger. `sent` and `acknowledged` time its acknowledged writes, and `failed` the end of the others."""
+    first_ns, last_fault = impacts[0].fault.requested_ns, impacts[-1].fault
+    effect_ns = last_fault.effect_ns or last_fault.requested_ns
+    healed_ns = max(impacts[-1].healed_s * NS_PER_S, effect_ns)
+    if not len(sent) or (last_ns := int(acknowledged.max())) >= healed_ns:
+        return False
+    load = case.info.load
+    end_ns = load.end_ns if load.end_ns is not None else int(case.events.activity.call.max())
+    is_long_ago = end_ns - last_ns > RELAPSE_S * NS_PER_S
+    if np.any(failed > max(last_ns, first_ns)):
+        return bool(is_long_ago or sent.max() < effect_ns or end_ns - healed_ns >= FAIR_CHANCE_NS)
+    # No write is recorded if the script fails before its block, for example when it connects.
+    is_routine = load.users is not None and len(sent) > ON_START_REQUESTS * load.users
+    expected = len(sent) * (end_ns - last_ns) / max(last_ns - int(sent.min()), NS_PER_S)
+    return is_routine and is_long_ago and last_ns >= first_ns - NS_PER_S and expected >= MISSING_REQUESTS

@@ -1,0 +1,208 @@
+"""Outages as observations and as evidence of the liveness check, and the `recovery` time of a run."""
+
+import heapq
+import math
+from collections.abc import Callable, Collection, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
+from swarmproof.judge.observations.rules import (
+    LASTING_OUTAGE,
+    NO_RECOVERY,
+    OPEN_OUTAGE,
+    OUTAGE,
+    SILENCE,
+    UNPROVEN_RECOVERY,
+)
+from swarmproof.judge.outages.charts import MAX_PERIODS
+from swarmproof.judge.outages.impact import IN_TURN, Impact, State, _beside_faults
+from swarmproof.judge.outages.incidents import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
+from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
+from swarmproof.judge.verdict import INVALID, plural
+from swarmproof.records.run.observations import Observation
+
+if TYPE_CHECKING:
+    from swarmproof.judge.case import Case
+
+#: The key of the unplanned outages in the check's evidence.
+EVIDENCE: Final = "unplanned_outages"
+
+#: The kind of a name that did not recover from a fault, by (the deadline has passed, it had worked in between).
+_UNRECOVERED: Final = {
+    (True, False): NO_RECOVERY,
+    (True, True): LASTING_OUTAGE,
+    (False, False): UNPROVEN_RECOVERY,
+    (False, True): OPEN_OUTAGE,
+}
+DECISIVE: Final = frozenset(_UNRECOVERED.values())
+
+_VERBS: Final = {FAILED: "failed", HUNG: "hung", SILENT: "got no response", STALLED: "stalled"}
+
+
+def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observation]:
+    """Yield the outage of each request name after each fault."""
+    for impact in impacts:
+        for name, outage in impact.outages.items():
+            begin_s = outage.periods[0][0] if outage.periods else impact.begin_s
+            end_s = max(outage.end_s, begin_s)
+            if outage.state in (State.FAILS, State.OPEN):
+                is_late = outage.state is State.FAILS
+                text = "did not recover by the deadline" if is_late else "had not recovered when the load ended"
+                if outage.script_cause:
+                    text = f"did not recover in time, but {outage.script_cause.omission.value}"
+                kind = _UNRECOVERED[is_late, outage.has_resumed]
+                yield Observation(kind, name, f"{name} {text}", _ns(begin_s), _ns(end_s))
+            elif outage.periods:
+                # It recovered in time, so only rounding puts the end beyond the deadline.
+                end_s = min(end_s, impact.healed_s + bound_s - 1e-3)
+                begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
+                count = max(len(outage.downtime), 1)
+                yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s), count)
+
+
+def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = False) -> Observation:
+    """Return the observation for a recovery that the history, and not a request name, shows to be missing."""
+    return Observation(_UNRECOVERED[verdict == INVALID, has_resumed], subject, text)
+
+
+def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observation]:
+    """Yield the observation of each unplanned outage."""
+    bound_s = case._recovery_bound_s
+    for one in incidents:
+        why = f" while {one.reason}" if one.reason else ""
+        if one.is_doubtful and one.declined:
+            kind, text = SILENCE, f"{one.name} {_without_success(one)}"
+        elif one.is_doubtful:
+            kind, text = SILENCE, f"{one.name} fell silent: either it was not sent, or its client reports no failures"
+        elif one.symptom == IDLE:
+            kind = OPEN_OUTAGE
+            text = f"a stream of {one.name} was stalled or idle for the last {one.length_s:.0f} s of the load"
+        elif one.has_ended:
+            kind, text = OUTAGE, f"{one.name} had an outage: it {_VERBS[one.symptom]}{why}"
+        else:
+            # The begin is rounded down. A later fault has a deadline of its own, so its time does not count.
+            pending = (impact.begin_s for impact in case.impacts if impact.healed_s + bound_s > one.end_s)
+            is_late = min([one.end_s, *pending]) - one.begin_s - 0.5 >= bound_s
+            kind = LASTING_OUTAGE if is_late else OPEN_OUTAGE
+            ending = f"did not recover within {bound_s:g} s" if is_late else "had not recovered when the load ended"
+            text = f"{one.name} had worked, then {_VERBS[one.symptom]}{why}, and {ending}"
+            if cause := _script_cause(case, one):
+                kind, text = OPEN_OUTAGE, f"{text}, but {cause.omission.value}"
+        yield Observation(kind, one.name, text, _ns(one.begin_s), _ns(one.end_s))
+
+
+def _script_cause(case: "Case", incident: Incident) -> ScriptCause | None:
+    if case.latency is None or incident.has_ended:
+        return None
+    reconnects = Reconnects(case.latency, incident.name, int(incident.end_s) + 1)
+    return reconnects.cause(incident.begin_s, incident.begin_s, incident.begin_s + case._recovery_bound_s)
+
+
+def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
+    """Return the script's omission, if a limit on the recovery time could hold without it; otherwise ""."""
+    outages: list[tuple[float, float, ScriptCause | None]] = []
+    for impact in case.impacts:
+        for outage in impact.outages.values():
+            took_s = outage.longest_s if impact.fault.kind in IN_TURN else outage.end_s - impact.begin_s
+            outages.append((impact.begin_s, took_s if outage.has_ended else math.inf, outage.script_cause))
+    for incident in case.unplanned_outages:
+        if not incident.is_doubtful:
+            took_s = incident.length_s if incident.has_ended else math.inf
+            outages.append((incident.begin_s, took_s, _script_cause(case, incident)))
+    if not all(holds(cause.since_s - begin_s if cause else took_s) for begin_s, took_s, cause in outages):
+        return ""
+    return next((cause.omission.value for _, _, cause in outages if cause), "")
+
+
+def rows(case: "Case", incidents: Sequence[Incident]) -> list[dict[str, Any]]:
+    """Return the worst unplanned outages for verdict.json, in order, with times from the start of the load."""
+    worst = set(heapq.nlargest(MAX_PERIODS, incidents, key=_severity))
+    return [
+        {
+            "name": one.name,
+            "symptom": one.symptom,
+            "from_s": round(max(0.0, case.seconds(_ns(one.begin_s))), 3),
+            "to_s": round(case.seconds(_ns(one.end_s)), 3),
+            "has_ended": one.has_ended,
+            "is_doubtful": one.is_doubtful,
+        }
+        for one in incidents
+        if one in worst
+    ]
+
+
+def summary(incidents: Sequence[Incident]) -> str:
+    """Describe the worst unplanned outage in a few words."""
+    worst = max(incidents, key=_severity)
+    if worst.is_doubtful:
+        return f"{worst.name} {_without_success(worst)} for up to {worst.length_s:.0f} s"
+    if not worst.has_ended:
+        return f"an unplanned outage of {worst.name} had not ended after {worst.length_s:.0f} s"
+    names = len({one.name for one in incidents if not one.is_doubtful})
+    others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
+    return f"longest unplanned outage up to {worst.length_s:.0f} s ({worst.name}{others})"
+
+
+class Recovery(NamedTuple):
+    """The longest recovery time of a run. `remark` says why `seconds` is None, or how exact it is."""
+
+    seconds: float | None
+    remark: str = ""
+
+
+class Doubt(NamedTuple):
+    """A sign of an outage that was not measured. `seconds` is the longest that it can have lasted."""
+
+    seconds: float
+    text: str
+
+
+def recovery_of(case: "Case") -> Recovery:
+    """Return the longest time that any request name needed after a fault, or that an unplanned outage lasted."""
+    impacts = case.impacts
+    outages = [one for one in case.unplanned_outages if not one.is_doubtful]
+    unrecovered = [name for impact in impacts for name in impact.unrecovered]
+    if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
+        return Recovery(None, f": {unrecovered[0]} had not recovered when the load ended")
+    times = [seconds for impact in impacts if (seconds := impact.recovery_s) is not None]
+    has_worked = case.latency is not None and case.latency.outcomes()[0] > 0
+    misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)
+    if len(times) < len(impacts) or not has_worked or (misses_faults and not outages):
+        return Recovery(None, " was not measured")
+    unplanned_s = max((one.length_s for one in outages), default=0.0)
+    if unplanned_s > max(times, default=0.0):
+        return Recovery(round(unplanned_s, 4), " (an unplanned outage, overestimated by up to 2 s)")
+    if not times:
+        return Recovery(0.0, " (no fault, and no outage was found; one under 2 s can go unnoticed)")
+    is_exact = all(impact.is_exact for impact in impacts)
+    return Recovery(max(times), "" if is_exact else " (overestimated by up to a second)")
+
+
+def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
+    """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
+    if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
+        yield Doubt(period_s, describe_unconfirmed(period_s))
+    for one in _beside_faults(case._incidents, case.impacts, case.facts):
+        if one.is_suspicion and one.symptom == FAILED and not one.has_ended:
+            if one.name not in settled:
+                yield Doubt(math.inf, f"{one.name} failed, and no later request shows a recovery")
+        elif one.is_doubtful or (one.is_suspicion and one.name not in settled):
+            verb = _without_success(one) if one.is_doubtful else _VERBS[one.symptom]
+            yield Doubt(
+                one.length_s, f"{one.name} {verb} for up to {one.length_s:.0f} s, which may have been an outage"
+            )
+
+
+def _without_success(incident: Incident) -> str:
+    if incident.declined == incident.name:
+        return "was only refused (not done)"
+    return f"did not succeed while {incident.declined} was refused" if incident.declined else "was silent"
+
+
+def _severity(incident: Incident) -> tuple[bool, bool, float]:
+    return not incident.is_doubtful, not incident.has_ended, incident.length_s
+
+
+def _ns(at_s: float) -> int:
+    return round(at_s * NS_PER_S)

@@ -1,0 +1,133 @@
+"""The check `services`: by each recovery deadline every service is running and healthy, and stays so.
+
+The supervisor records exits, restarts and failed health checks. Those that outlast a deadline become violations here.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from typing import Final
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rules import NOTED, RULES
+from swarmproof.judge.verdict import VALID, Check
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.service_kinds import (
+    CHANGED_WORKLOAD,
+    EXIT,
+    FAILED_HARNESS,
+    KUBERNETES_WARNING,
+    LEADER_CHANGE,
+    OF_CHILDREN,
+    REMOVED_POD,
+    RESTART,
+    SCALED_WORKLOAD,
+    UNHEALTHY,
+    UNHEALTHY_AT_END,
+    UNRECOVERED,
+    UNREPLACED_CHILD,
+    in_one_line,
+)
+
+NAME: Final = "services"
+
+#: These do not show that a service was down, so no deadline applies.
+_WITHOUT_DEADLINE: Final = frozenset({*OF_CHILDREN, CHANGED_WORKLOAD, REMOVED_POD, SCALED_WORKLOAD, KUBERNETES_WARNING})
+#: The kinds of `Case.observations` that this check accounts for.
+KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS, *_WITHOUT_DEADLINE})
+
+_TOO_EARLY: Final = ", and the load ended before the recovery deadline"
+
+
+def check(case: Case) -> Check | None:
+    """Return None if nothing happened to a service. The rules make the verdict worse where they have to."""
+    accounting = Accounting(case)
+    found = [*(one for one in case.observations if one.kind in KINDS), *_unreplaced_children(case)]
+    found = [_as_tolerated(case, accounting, one) for one in found]
+    found += _deaths_without_observation(case, found)
+    if all(one.kind != FAILED_HARNESS for one in found):  # otherwise the services may not be to blame
+        found = [_with_deadline(case, accounting, one) for one in found]
+    found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
+    if not found:
+        return None
+    open_texts = [one.text for one in found if _decides(one) and not accounting.explanation(one)]
+    evidence = {"ended_before_deadline": bool(open_texts) and all(text.endswith(_TOO_EARLY) for text in open_texts)}
+    reason = "no service was down or unhealthy without an explanation"
+    return Check(NAME, VALID, reason, evidence, observations=tuple(found))
+
+
+def _decides(observation: Observation) -> bool:
+    return RULES[observation.kind].effect != NOTED
+
+
+def _unreplaced_children(case: Case) -> Iterator[Observation]:
+    """Nothing heals `kill-child` but the service itself, so its deadline counts from the kill."""
+    within_s = case._recovery_bound_s
+    for fault in case.faults:
+        name, killed_ns, late_s = fault.chosen, fault.requested_ns, fault.figures.get("replaced_s")
+        if (waited_s := fault.figures.get("unreplaced_s")) is not None:
+            text = f"{name} had not replaced its killed child after {waited_s:.1f} s"
+            yield Observation(UNREPLACED_CHILD, name, text + (_TOO_EARLY if waited_s < within_s else ""), killed_ns)
+        elif late_s is not None and late_s > within_s:
+            others = [
+                one for one in case.faults if one is not fault and one.requested_ns < killed_ns + late_s * NS_PER_S
+            ]
+            if all(one.healed_ns is not None and one.healed_ns < killed_ns for one in others):
+                text = f"{name} replaced its killed child after {late_s:.1f} s, past the deadline of {within_s:g} s"
+                yield Observation(UNREPLACED_CHILD, name, text, killed_ns)
+
+
+def _as_tolerated(case: Case, accounting: Accounting, observation: Observation) -> Observation:
+    """A tolerance for a target covers its replicas, instances and nodes."""
+    for target in case.info.targets:
+        if any(member.name == observation.subject for member in target.members):
+            renamed = replace(observation, subject=target.name)
+            if accounting.explanation(renamed) and not accounting.explanation(observation):
+                return renamed
+    return observation
+
+
+def _deaths_without_observation(case: Case, found: Sequence[Observation]) -> list[Observation]:
+    """Older runs have only a sentence for each exit, without its time."""
+    known = {one.text.partition(" ")[0] for one in found if one.kind in (RESTART, EXIT, FAILED_HARNESS)}
+    deaths = [(death.partition(" ")[0], death) for death in case.info.unexpected_deaths or ()]
+    return [Observation(EXIT, name, in_one_line(death)) for name, death in deaths if name not in known]
+
+
+def _with_deadline(case: Case, accounting: Accounting, observation: Observation) -> Observation:
+    """Return the observation, as a violation if the service was down or unhealthy beyond a deadline."""
+    from_ns, load_end_ns = observation.from_ns, case.info.load.end_ns
+    if from_ns is None or load_end_ns is None or accounting.explanation(observation):
+        return observation
+    if observation.kind in _WITHOUT_DEADLINE:
+        return observation
+    to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
+    within_s, windows = case._recovery_bound_s, accounting.windows
+    # What was broken before a fault is not that fault's doing.
+    missed = [title for begin, end, title in windows if begin <= from_ns <= end < to_ns]
+    if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:
+        missed.append(windows[-1][2])  # a probe at the end cannot tell since when
+    is_lasting = observation.kind in (UNHEALTHY, UNHEALTHY_AT_END) and to_ns - from_ns > within_s * NS_PER_S
+    is_in_fault = any(begin <= from_ns <= end for begin, end, _ in windows)
+    if missed:
+        what = f"had not recovered {within_s:g} s after the fault {missed[0]}"
+    elif is_lasting and not is_in_fault:
+        what = f"did not recover within {within_s:g} s"
+    elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
+        return replace(observation, text=f"{observation.text}{_TOO_EARLY}")
+    elif observation.kind == RESTART and not is_in_fault:
+        hint = f"outside the faults, which restarts{{{observation.subject}}} in `tolerate` would allow"
+        return replace(observation, text=f"{observation.text} {hint}")
+    else:
+        return observation
+    return replace(observation, kind=UNRECOVERED, text=f"{observation.subject} {what}: {observation.text}")
+
+
+def _leader_changes(case: Case) -> Iterator[Observation]:
+    for cluster in dict.fromkeys(one.cluster for one in case.all_leaders):
+        leaders = [one for one in case.all_leaders if one.cluster == cluster and one.leader is not None]
+        for old, new in pairwise(leaders):
+            if new.leader != old.leader and new.at_ns > case.start_ns:
+                yield Observation(LEADER_CHANGE, cluster, f"the leader of {cluster} changed without a fault", new.at_ns)

@@ -1,0 +1,56 @@
+"""Requests that hang or fail without having worked steadily before, so that no timeline shows an outage for them."""
+
+import math
+from collections.abc import Iterator
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.observations.rules import FAILED_REQUESTS, OPEN_OUTAGE, UNANSWERED_REQUESTS
+from swarmproof.judge.outages.detection import RELAPSE_S
+from swarmproof.judge.outages.incidents import LEAST_FAILURES
+from swarmproof.judge.verdict import grouped, plural
+from swarmproof.records.measurements.latency import LatencyStore, _Abandoned
+from swarmproof.records.run.load_kinds import UNFINISHED_BODY
+from swarmproof.records.run.observations import Observation
+
+
+def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
+    """Report requests that had waited for seconds when a ramp-down or the end of the load stopped their users."""
+    waits = [one for one in latency._abandoned(latency.span().end_s) if one.waited_s >= RELAPSE_S]
+    for is_final in (False, True):
+        if alike := [one for one in waits if one.is_final == is_final]:
+            yield _longest_wait(case, latency, alike)
+
+
+def _longest_wait(case: Case, latency: LatencyStore, waits: list[_Abandoned]) -> Observation:
+    """If nothing succeeded from then until the end, it is an outage."""
+    longest = max(waits, key=lambda one: one.waited_s)
+    name, names = longest.name, {one.name for one in waits}
+    others = f" and {plural(len(names) - 1, 'other name')}" if len(names) > 1 else ""
+    what = "an unfinished body" if (UNFINISHED_BODY, name) in latency.evidence.observed else "no response"
+    when = "the load ended" if longest.is_final else "users were stopped during the load"
+    text = f"{name}{others} had {what} when {when}, after up to {longest.waited_s:.1f} s"
+    bound_s = case._recovery_bound_s
+    since_s = max((one.end_s for one in waits if one.waited_s > bound_s), default=math.inf) - bound_s
+    is_flowing = max(latency.evidence.streams.flowing_seconds(), default=0) >= since_s
+    is_total = since_s < math.inf and not latency.outcomes(None, int(since_s))[0] and not is_flowing
+    # After a fault, the check `liveness` decides.
+    kind = OPEN_OUTAGE if is_total and not case.fault_periods else UNANSWERED_REQUESTS
+    return Observation(kind, name, text, int(longest.begin_s * NS_PER_S), int(longest.end_s * NS_PER_S))
+
+
+def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterator[Observation]:
+    """Report those of `names` that only failed, also at the end and after the last heal, which no fault explains."""
+    healed = [fault.healed_ns for fault in case.fault_periods]
+    if not healed or None in healed:
+        return  # without a fault, they are among the failed requests
+    since_s = max(int(latency.span().end_s) - 2, *((at_ns or 0) // NS_PER_S + RELAPSE_S for at_ns in healed))
+    for name in names:
+        ok, failed, *_ = latency.outcomes(name)
+        if (
+            not ok
+            and failed >= LEAST_FAILURES
+            and latency.outcomes(name, since_s)[1]
+            and not latency.evidence.is_connection_attempt(name)
+        ):
+            yield Observation(FAILED_REQUESTS, name, f"all {grouped(failed)} requests of {name} failed")

@@ -1,0 +1,1 @@
+"""Checks of the stored data: its order, durability and final state."""

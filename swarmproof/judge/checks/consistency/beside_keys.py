@@ -1,0 +1,107 @@
+"""Runs the checker of each workload in a run, except the keys."""
+
+from dataclasses import replace
+from functools import cache
+
+from swarmproof.core.registry import PluginError
+from swarmproof.judge.case import Case
+from swarmproof.judge.checker import Asked, Checker, checker_of
+from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
+from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
+from swarmproof.judge.gaps import _uncheckable_keys, _unless_reply_was_replaced, _without_objects, unproven
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.operations import OK, HistoryError
+from swarmproof.records.run.faults import _InjectedStatus
+from swarmproof.records.workloads import SPECS
+
+
+def checks(case: Case, workload: str | None = None) -> list[Check]:
+    """`workload`: one of `case.workloads`, but not the keys; by default all of those."""
+    if workload is None:
+        return [check for one in case.workloads if one != KEYS for check in checks(case, one)]
+    if workload not in case._workload_checks:
+        case._workload_checks[workload] = _run_checker(case, workload)
+    return list(case._workload_checks[workload])
+
+
+def _run_checker(case: Case, workload: str) -> list[Check]:
+    try:
+        checker = checker_of(workload)
+    except PluginError as error:
+        return [Check(workload, UNKNOWN, str(error))]
+    asked = Asked(
+        claim_for(workload, case.stated),
+        start_ns=case.start_ns,
+        outdated=case.read_back.outdated,
+        _is_stated=bool(case.stated),
+        _why_outdated=case.read_back._late_leaders,
+        without_setup_ns=case.without_setup_ns,
+    )
+    windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
+    asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, _fault_windows=windows)
+    asked = replace(asked, _injected=_InjectedStatus.all_of(case.faults), _split_folders=case._split_folders)
+    try:
+        with SPECS.blaming(workload):
+            found = checker.check_run(case.events, asked)
+            found = _without_uncheckable(case, checker, asked, found)
+    except PluginError as error:
+        return [Check(workload, UNKNOWN, str(error))]
+    except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
+        # A user's own store may return anything.
+        return [Check(workload, UNKNOWN, f"unexpected results for the {workload} workload: {error}")]
+    except MemoryError:
+        raise
+    except Exception as error:  # a checker's bug must not cost the run its other checks and its report
+        return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
+    found = [_unless_unread(case, workload, check) for check in found]
+    if workload != LEDGER:  # which knows the status that each write got
+        found = [_unless_reply_was_replaced(check, case) for check in found]
+    lost = () if checker.handles_gaps else case.unsalvaged_workers
+    return [unproven(_explained(case, check, checker), lost) for check in found]
+
+
+def _without_uncheckable(case: Case, checker: Checker, asked: Asked, found: list[Check]) -> list[Check]:
+    uncheckable = _uncheckable_keys(case, checker.name)
+
+    @cache
+    def of_others() -> list[Check]:
+        """Transactions have no key, and so are left out: they cannot be checked in part."""
+        names = {None, *(name for keys in uncheckable for name in keys.names)}
+        others = [event for event in case.events.others.get(checker.name, ()) if event.key not in names]
+        return checker.check_events(others, asked) if others else []
+
+    for keys in uncheckable:
+        found = [_without_objects(check, of_others, keys) for check in found]
+    return found
+
+
+def _unless_unread(case: Case, workload: str, check: Check) -> Check:
+    """Only complete final reads establish "no lost writes". Checks that count losses account for that themselves."""
+    establishing = ESTABLISHED_BY[workload].get(NO_LOST_WRITES, ())
+    if check.verdict != VALID or check.name not in establishing or "acknowledged_writes" in check.evidence:
+        return check
+    if claim_for(workload, case.stated) != NO_LOST_WRITES:
+        return check
+    was_read = any(event.final and event.status == OK for event in case.events.others.get(workload, ()))
+    why = case.read_back.why_incomplete or ("" if was_read else "there was no final read")
+    return replace(check, verdict=UNKNOWN, reason=why) if why else check
+
+
+def _explained(case: Case, check: Check, checker: Checker) -> Check:
+    """With what the store's documentation says about this loss, or this counterexample of transactions."""
+    if checker.name == LEDGER and "race" in check.evidence:  # no fault, and so no failover, has a part in it
+        return check
+    if checker.name == LEDGER:
+        # A failover explains neither duplicates nor work that is late or was never started.
+        is_loss = check.evidence["lost"] and not (check.evidence["follows"] or check.evidence["within_s"])
+        return replace(check, explanation=explain_behind_application(case, f"{check.reason}.")) if is_loss else check
+    if check.verdict == INVALID and (lost := check.evidence.get("lost_writes")):
+        unit = check.examined.what.removesuffix("s") if check.examined else "acknowledged write"
+        least = "At least " if check.evidence.get("lost_at_least") else ""
+        gone = f"{least}{plural(lost, unit)} {'is' if lost == 1 else 'are'} gone."
+        check = replace(check, explanation=explain_gone(case, gone))
+    if check.explanation is not None or check.counterexample is None:
+        return check
+    return replace(check, explanation=explain_transactions(case, check.counterexample, checker.advice))

@@ -1,0 +1,63 @@
+"""Observations on how much of the planned load ran: early ends, blocked users, and periods without responses."""
+
+import contextlib
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+from swarmproof.judge.checks.performance.hidden_waits import blocked_text
+from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
+from swarmproof.judge.verdict import plural
+from swarmproof.records.rates import parse_stages
+from swarmproof.records.run.load_kinds import BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
+from swarmproof.records.run.observations import Observation
+
+if TYPE_CHECKING:
+    from swarmproof.judge.case import Case
+
+#: Locust's timer starts before the load does, and the users are seen only once a second.
+_EARLY_BY_S: Final = 2.0
+
+
+def observations_of_load(case: "Case") -> Iterator[Observation]:
+    """Derive them from run.json and the evidence of the load processes."""
+    if text := _early_end(case) or _cut_stages(case):
+        yield Observation(EARLY_END, "", text)
+    for feed in case.info.load.used_up_feeds:
+        yield Observation(EARLY_END, feed.file, f"{feed.file} ran out after {plural(feed.rows, 'row')}")
+    if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
+        yield Observation(BLOCKED_USERS, "", blocked)
+    if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
+        span = case.latency.span()
+        if period_s >= (span.end_s - span.begin_s) / 2:
+            yield Observation(UNTIMED_EVENTS, "", describe_unconfirmed(period_s))
+
+
+def _cut_stages(case: "Case") -> str:
+    """Describe the stages of a rate, as of a `RateShape`, that were longer than the run time."""
+    load = case.info.load
+    if not load.run_time_s or load.aborted:
+        return ""
+    with contextlib.suppress(ValueError):  # a closed load has no rate
+        stages = parse_stages(load.rate)
+        stages_s = round(sum(stage.duration_s or 0 for stage in stages), 3)
+        has_open_end = stages[-1].duration_s is None and stages[-1].first_per_s > 0
+        if stages_s > load.run_time_s or (stages_s == load.run_time_s and has_open_end):
+            length = f"{'more than ' * has_open_end}{stages_s:g} s"
+            return f"the run time of {load.run_time_s:g} s ended the load before the rate's stages, which take {length}"
+    return ""
+
+
+def _early_end(case: "Case") -> str:
+    """Describe why the load ended before its run time. Without a run time, any end is the intended one."""
+    load = case.info.load
+    if not load.run_time_s or load.start_ns is None or load.end_ns is None:
+        return ""
+    ran_s = (load.end_ns - load.start_ns) / 1e9
+    if load.ended_by_script:
+        return f"the script ended the run after {ran_s:.1f} s of {load.run_time_s:g} s"
+    if case.info.interrupted and ran_s < load.run_time_s - _EARLY_BY_S:
+        return f"the run was stopped by hand after {ran_s:.1f} s of {load.run_time_s:g} s"
+    until_s = case.latency.evidence.users_until_s if case.latency is not None else None
+    if until_s is not None and (active_s := until_s + 1 - load.start_ns / 1e9) < ran_s - _EARLY_BY_S:
+        return f"all users had stopped after {max(active_s, 1):.0f} s of {load.run_time_s:g} s"
+    return ""

@@ -1,0 +1,118 @@
+"""What the name in a limit's braces refers to: a request, or a metric or group. `compare --fail-if` uses it too."""
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from swarmproof.core.redaction import HIDDEN
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.metric_store import MetricInfo, Values
+from swarmproof.records.measurements.metrics import BUILT_IN, GROUP
+
+#: These say which is meant where a request and a metric have the same name.
+METRIC_PREFIX: Final = "metric:"
+REQUEST_PREFIX: Final = "request:"
+
+
+def bare_name(wanted: str) -> str:
+    """Return the name without its prefix."""
+    prefix = next(filter(wanted.startswith, (METRIC_PREFIX, REQUEST_PREFIX)), "")
+    return wanted.removeprefix(prefix).strip()
+
+
+def _matching(operations: Sequence[str], wanted: str) -> list[str]:
+    """Return the request with exactly this full name, or else those that have exactly this name after their method."""
+    if wanted in operations:
+        return [wanted]
+    found = [name for name in operations if name.partition(" ")[1:] == (" ", wanted)]
+    if not found and wanted.startswith(REQUEST_PREFIX):
+        return _matching(operations, bare_name(wanted))
+    return found
+
+
+def _ending_with(operations: Sequence[str], wanted: str) -> list[str]:
+    """Return the requests whose last word is `wanted`, unless one has that whole name."""
+    if _matching(operations, wanted):
+        return []
+    words = (wanted, wanted.removeprefix(REQUEST_PREFIX).strip())
+    return [name for name in operations if name.strip() and name.split()[-1] in words]
+
+
+def find_operation(operations: Sequence[str], wanted: str) -> str | None:
+    """By its full name, else by its name without the method, else by its last word. Only one may match."""
+    found = _matching(operations, wanted) or _ending_with(operations, wanted)
+    return found[0] if len(found) == 1 else None
+
+
+def find_request(store: LatencyStore, wanted: str | None) -> str | None:
+    """As `find_operation`, for a name that may be that of a metric or group, which outranks a last word."""
+    return None if not wanted or find_metric(store, wanted) else find_operation(store.operations(), wanted)
+
+
+def is_last_word(store: LatencyStore, wanted: str | None) -> bool:
+    """Whether the name is no whole name in `store`, but the last word of some request."""
+    return bool(wanted and not find_metric(store, wanted) and _ending_with(store.operations(), wanted))
+
+
+def name_note(store: LatencyStore, wanted: str | None) -> str:
+    """Say in parentheses how a name was read, if it is the last word of a request; else return ""."""
+    found = _ending_with(store.operations(), wanted) if wanted else []
+    if not found:
+        return ""
+    if info := find_metric(store, wanted):
+        kind = "group" if info.kind == GROUP else "metric"
+        return "" if found[1:] else f" ({{{wanted}}} is read as the {kind}, not as the request {{{found[0]}}})"
+    if found[1:]:
+        return f" ({len(found)} names end with that word: write a whole one, such as {{{found[0]}}})"
+    return f" ({{{wanted}}} is read as {{{found[0]}}})"
+
+
+def why_ambiguous(operations: Sequence[str], wanted: str) -> str:
+    """Ask for the method if requests with several methods have this name; else return ""."""
+    found = _matching(operations, wanted)
+    choices = " or ".join(f"{{{name}}}" for name in found)
+    return f"{bare_name(wanted)} was requested with several methods; write {choices}" if len(found) > 1 else ""
+
+
+def why_merged(wanted: str | None) -> str:
+    """Return why a limit on a redacted name cannot pass; "" for any other name."""
+    if HIDDEN not in (wanted or ""):
+        return ""
+    return (
+        "a part of its name was hidden as a secret, so the figure may be that of several names, or of another one; "
+        "give the request (with name=), group or metric a name without that part"
+    )
+
+
+def find_metric(store: LatencyStore, wanted: str | None) -> MetricInfo | None:
+    """Return the metric or group of this name. A built-in one yields to a request, as `connect` did before it."""
+    if wanted is None:
+        return None
+    info = store.metrics.get(bare_name(wanted) if wanted.startswith(METRIC_PREFIX) else wanted)
+    is_shadowed = info is not None and info.kind in BUILT_IN and len(_matching(store.operations(), wanted)) == 1
+    return None if is_shadowed else info
+
+
+def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float], bool]) -> str:
+    """Return why a group's `fail_ratio` is unknown: it would miss its limit if the hanging blocks failed; else ""."""
+    hung = info.hung()
+    count = min(hung.count, values.unfinished)
+    if not count or holds((values.failed + count) / (values.complete.count + values.failed + count)):
+        return ""
+    return f"{count} of its blocks had neither completed nor failed after up to {hung.maximum:.1f} s"
+
+
+def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str) -> str:
+    """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; "" if it can."""
+    requests = _matching(store.operations(), wanted)
+    if requests and info.kind not in BUILT_IN:
+        return (
+            f"{wanted} names both a {info.kind} and the request {requests[0]}; "
+            f"write {{{METRIC_PREFIX}{wanted}}} or {{{REQUEST_PREFIX}{wanted}}}"
+        )
+    if info.name in store.metrics.incomplete:
+        return f"values of {info.name} were dropped, because the script has too many metrics; use fewer names"
+    if info.is_mixed:
+        return f"{info.name} was recorded with different units or kinds"
+    if figure == "unknown_ratio" or (figure == "fail_ratio" and info.kind != GROUP):
+        return f"{info.name} has no {figure}; limit that of its requests"
+    return ""

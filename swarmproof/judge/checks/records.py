@@ -1,0 +1,33 @@
+"""The check `records`: the run finished, none of its record files is damaged, and run.json has no invalid value.
+
+Such a value reads as its default, which may hide a lost worker, a threshold or an incomplete final read.
+"""
+
+from typing import Any, Final
+
+from swarmproof.core.listing import name_some
+from swarmproof.judge.case import Case
+from swarmproof.judge.observations.rules import UNFINISHED_RUN
+from swarmproof.judge.verdict import VALID, Check
+from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation
+from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.records.storage.damage import is_unfinished
+
+NAME: Final = "records"
+
+
+def check(case: Case) -> Check | None:
+    """Return no check if the records are whole. The rules for its observations make it UNKNOWN."""
+    found = [Observation(DAMAGED_RECORDS, name, text) for name, text in case.damage.items()]
+    if damaged := case.info.damaged:
+        source = "the first line of the export" if case.protocol is None else RUN_JSON
+        text = f"{source} is damaged: invalid value for {name_some(damaged)}"
+        found.append(Observation(DAMAGED_RECORDS, RUN_JSON, text))
+    if is_unfinished(case.info) and case.info.load.end_ns is not None:  # the check `generator` reports the load's end
+        found.append(Observation(UNFINISHED_RUN, "", "the run did not finish: its supervisor recorded no end"))
+    if not found:
+        return None
+    evidence: dict[str, Any] = {"damaged": damaged, "damaged_files": dict(case.damage)}
+    if case.operations_before > case.operations:  # this verdict replaces the one that has the number
+        evidence["operations_before"] = case.operations_before
+    return Check(NAME, VALID, "", evidence, observations=tuple(found))

@@ -1,0 +1,88 @@
+"""Combines a workload's own check with its search for lost writes."""
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
+
+from swarmproof.judge.checker import Asked, Checker, node_labels
+from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL
+from swarmproof.judge.data.loss_counts import Losses
+from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.models.answers import judged_apart
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
+
+Search = Callable[[Sequence[Event]], Losses]
+
+
+def with_durability(own: Check, search: Search, events: Sequence[Event], asked: Asked) -> list[Check]:
+    """A proven loss counts whatever is claimed. So does an undecided search, except in some history files."""
+    is_required = asked._is_run or asked.claims == NO_LOST_WRITES
+    if not is_required and not any(event.final for event in events):
+        return [own]
+    found = unless_late(lambda nodes: search(_without_final_reads(events, nodes)), asked)
+    if found.verdict == UNKNOWN and asked._is_foreign and not is_required:
+        return [_without_losses(own, found)]
+    return [own, found]
+
+
+def check_totals(
+    check: Callable[[Sequence[Event]], Check], search: Search, events: Sequence[Event], asked: Asked
+) -> Check:
+    """Sets and counters. Where reads may be stale, only the final ones of nodes that had caught up count."""
+    counting = events
+    if asked.allows_stale_reads:
+        events = [event for event in events if event.what != "read" or event.final]
+        counting = _without_final_reads(events, asked.outdated)
+    own = judged_apart(counting, check)
+    if asked.claims == SEQUENTIAL:
+        own.not_checked += ("the order of the reads before the final ones",)
+    found = unless_late(lambda nodes: search(_without_final_reads(events, nodes)), asked)
+    if own.verdict == INVALID or found.verdict != UNKNOWN:
+        return merged(own, found)
+    if asked._is_run or asked.allows_stale_reads or any(event.final for event in events):
+        return replace(found, name=own.name)
+    return _without_losses(own, found)
+
+
+def merged(own: Check, found: Check) -> Check:
+    """One check for a model whose own question includes losses: the counts are over all keys."""
+    return replace(
+        own,
+        reason=found.reason if own.verdict == found.verdict == INVALID else own.reason,
+        evidence=own.evidence | found.evidence,
+        examined=found.examined,
+        not_checked=own.not_checked + found.not_checked,
+    )
+
+
+def _without_losses(own: Check, undecided: Check) -> Check:
+    return replace(own, not_checked=(*own.not_checked, f"lost writes ({undecided.reason})"))
+
+
+def _without_final_reads(events: Sequence[Event], nodes: Collection[int]) -> Sequence[Event]:
+    return [event for event in events if not (event.final and event.node in nodes)] if nodes else events
+
+
+def unless_late(search: Callable[[Collection[int]], Losses], asked: Asked) -> Check:
+    """What only outdated nodes lack is late, not lost. `search` takes the nodes whose final reads it ignores."""
+    found = search(())
+    if found.lost and asked.outdated:
+        found = search(asked.outdated)
+        if not found.lost:
+            late = ", ".join(node_labels(asked.outdated))
+            why = asked._why_outdated or f"{late} had not caught up before the final reads"
+            found.undecided = f"{why}: writes missing there may not be lost"
+    return found.as_check()
+
+
+class SessionlessChecker(Checker):
+    """For workloads without a check of sessions: a loss refutes "sequential", and only fresh reads establish it."""
+
+    def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        found = super().check_events(events, asked)
+        if asked.claims != SEQUENTIAL or found[0].verdict != VALID:
+            return found
+        stronger = super().check_events(events, replace(asked, claims=LINEARIZABLE))
+        if stronger[0].verdict == VALID:
+            return stronger
+        reason = f"nothing is lost, but some reads were stale, and the sessions of a {self.name} are not checked"
+        return [replace(found[0], verdict=UNKNOWN, reason=reason)]

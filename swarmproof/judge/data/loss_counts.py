@@ -1,0 +1,135 @@
+"""What the searches for lost writes have in common: the final reads, the counts, and the verdict that follows."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from itertools import accumulate
+from typing import Any, Final
+
+from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.records.histories.operations import OK
+
+NAME: Final = "durability"
+
+
+class FinalReads:
+    """Groups a run's final reads, given as (key, event) pairs. A read that succeeded on a retry is answered."""
+
+    def __init__(self, reads: Iterable[tuple[Any, Event]]) -> None:
+        #: The answered final reads of each key.
+        self.of: dict[Any, list[Event]] = {}
+        answered: dict[tuple[Any, int | None], bool] = {}
+        for key, read in reads:
+            answered.setdefault((key, read.node), False)
+            if read.status == OK and read.told:
+                answered[key, read.node] = True
+                self.of.setdefault(key, []).append(read)
+        #: Each (key, node) whose final read got no answer.
+        self.unanswered = [where for where, is_answered in answered.items() if not is_answered]
+
+    def gap(self, acknowledged_ns: dict[Any, int]) -> str:
+        """Return why these reads do not cover all writes, or "". `acknowledged_ns` comes from `last_acknowledged`."""
+        if not self.of and not self.unanswered:
+            return "there was no final read, so the writes were not verified"
+        for key, node in self.unanswered:
+            if key in acknowledged_ns:
+                return f"the final read{_of(key)} had no answer{f' at n{node}' if node else ''}"
+        for key, last_ns in acknowledged_ns.items():
+            if key not in self.of:
+                return f"there was no final read{_of(key)}"
+            if all(read.call_ns <= last_ns for read in self.of[key]):
+                return f"a write was acknowledged after the final read{_of(key)} began"
+        return ""
+
+
+@dataclass(slots=True)
+class Losses:
+    """Counts of lost and duplicated writes, which `as_check` turns into a verdict."""
+
+    #: What one write is called in messages, such as "append".
+    unit: str
+    #: How many writes were acknowledged, how many of those are missing, and how many took effect more than once.
+    acknowledged: int
+    lost: int = 0
+    duplicated: int = 0
+    #: Whether more may be lost than the history proves.
+    at_least: bool = False
+    #: Why finding no loss would prove nothing, such as the result of `FinalReads.gap`; "" if it is a proof.
+    undecided: str = ""
+    #: Replaces the usual sentence about the counts.
+    reason: str = ""
+    #: These become the Check's `counterexample`, and additions to its `evidence` and `not_checked`.
+    example: dict[str, Any] | None = None
+    evidence: dict[str, Any] = field(default_factory=dict)
+    not_checked: tuple[str, ...] = ()
+
+    def may_hide(self, losses: str, advice: str, *, is_foreign: bool = False) -> None:
+        """Note that the writes were chosen so that no read could show these `losses`.
+
+        The question about another tool's history is only whether it is consistent, so that keeps its result.
+        """
+        self.at_least = True
+        if is_foreign:
+            self.not_checked += (losses,)
+        else:
+            self.undecided = self.undecided or f"no read can show {losses}; {advice}"
+
+    def as_check(self) -> Check:
+        """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes."""
+        verdict, reason = self._verdict()
+        evidence = {**self.evidence, "acknowledged_writes": self.acknowledged}
+        if verdict != UNKNOWN:
+            evidence |= {"lost_writes": self.lost, "duplicated_writes": self.duplicated, "lost_at_least": self._bound}
+        left_out = (self.undecided,) if self.undecided and verdict == INVALID else ()
+        examined = Examined(self.acknowledged, f"acknowledged {self.unit}s")
+        return Check(
+            NAME, verdict, reason, evidence, self.example, examined=examined, not_checked=self.not_checked + left_out
+        )
+
+    @property
+    def _bound(self) -> bool:
+        return bool(self.lost and (self.at_least or self.undecided))
+
+    def _verdict(self) -> tuple[str, str]:
+        writes = plural(self.acknowledged, f"acknowledged {self.unit}")
+        wrong = []
+        if self.lost:
+            count = f"{'at least ' if self._bound else ''}{grouped(self.lost)}"
+            wrong.append(f"{count} of {writes} {'is' if self.lost == 1 else 'are'} missing from the final reads")
+        if self.duplicated:
+            wrong.append(f"{plural(self.duplicated, self.unit)} took effect more than once")
+        if wrong:
+            return INVALID, self.reason or ", and ".join(wrong)
+        if not self.acknowledged:
+            return UNKNOWN, f"no {self.unit} was acknowledged, so nothing could be lost"
+        if self.undecided:
+            return UNKNOWN, self.undecided
+        return VALID, self.reason or f"{writes} all found"
+
+
+def last_acknowledged(writes: Iterable[Event]) -> dict[Any, int]:
+    """Return, for each key, the time in nanoseconds at which the last of these acknowledged writes returned."""
+    last: dict[Any, int] = {}
+    for write in writes:
+        last[write.key] = max(last.get(write.key, end_ns(write)), end_ns(write))
+    return last
+
+
+def end_ns(event: Event) -> int:
+    """When an answered operation returned."""
+    return event.call_ns if event.return_ns is None else event.return_ns
+
+
+def fewest(amounts: Iterable[float], total: float) -> int:
+    """How many of the amounts it takes at least to reach the total; all of them if they do not."""
+    sums = [0, *accumulate(sorted(amounts, reverse=True))]
+    return next((count for count, reached in enumerate(sums) if reached >= total), len(sums) - 1)
+
+
+def masked_by(unanswered: int, unit: str) -> tuple[str, ...]:
+    """For `not_checked` of sums: an unanswered write that took effect looks like an acknowledged one."""
+    return (f"losses that {plural(unanswered, unit)} without an answer would offset",) if unanswered else ()
+
+
+def _of(key: Any) -> str:
+    return "" if key is None else f" of {key}"

@@ -1,0 +1,132 @@
+"""Accounts for every observation of a run: a fault or a tolerance explains it, or it decides, or it is noted."""
+
+import contextlib
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from swarmproof.core.intervals import joined
+from swarmproof.core.listing import some_clauses
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.observations.rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
+from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
+from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.service_kinds import RESTART, UNHEALTHY
+
+EXPLAINED: Final = "explained"
+
+_WORST_FIRST: Final = (INVALID, UNKNOWN, NOTED, EXPLAINED)
+#: A reason names so many observations; verdict.json has so many of each check.
+_NAMED: Final = 3
+_KEPT: Final = 100
+_NAME: Final = r"[\w.-]+"
+
+
+class Accounting:
+    """The faults and tolerances of one run, by which its observations are ruled on."""
+
+    def __init__(self, case: Case) -> None:
+        self._case = case
+        self.tolerances: list[Tolerance] = []
+        for text in case.info.tolerate:
+            with contextlib.suppress(ValueError):  # that of a later release explains nothing here
+                self.tolerances.append(parse_tolerance(text))
+        #: The periods that faults explain, merged and in order: begin, end and the first fault's title.
+        self.windows = self._windows_of(case.fault_periods)
+
+    def _windows_of(self, faults: Iterable[FaultPeriod]) -> list[tuple[float, float, str]]:
+        ordered = sorted(faults, key=lambda fault: fault.requested_ns)
+        titles = {self._window_of(fault)[0]: fault.title for fault in reversed(ordered)}  # the earliest wins
+        return [(begin, end, titles[begin]) for begin, end in joined(map(self._window_of, ordered))]
+
+    def _window_of(self, fault: FaultPeriod) -> tuple[float, float]:
+        begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
+        deadline_ns = self._case._recovery_bound_s * NS_PER_S
+        return begin, float("inf") if fault.healed_ns is None else fault.healed_ns + deadline_ns
+
+    def _possible_causes(self, observation: Observation, rule: Rule, at_ns: int) -> Sequence[FaultPeriod]:
+        """A deploy does not explain the failure of a version that it has started. Another fault may."""
+        case, subject = self._case, observation.subject
+        if rule.causes:
+            return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.kind in rule.causes]
+        if observation.kind not in (RESTART, UNHEALTHY):
+            return case.fault_periods
+        services = self._services_of(subject)
+        deploys = {one.id: one.deploy for one in case.faults if one.deploy and one.deploy.service in services}
+        names = {observation.pod or subject}
+        if not any(deploy.leaves_new_running(names, at_ns) for deploy in deploys.values()):
+            return case.fault_periods
+        return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.id not in deploys]
+
+    def _services_of(self, subject: str) -> set[str]:
+        targets = self._case.info.targets
+        return {subject, *(one.name for one in targets if subject in (member.name for member in one.members))}
+
+    def _likeliest(self, faults: Sequence[FaultPeriod], subject: str, at_ns: int) -> FaultPeriod:
+        """Of the faults whose window has that time: the latest that began before it, preferably on that service."""
+        members = (member.name for one in self._case.info.targets if one.name == subject for member in one.members)
+        names = {*self._services_of(subject), *members}
+
+        def rank(fault: FaultPeriod) -> tuple[bool, bool, int]:
+            has_begun = fault.requested_ns <= at_ns or at_ns % NS_PER_S == 0  # only its second is known
+            return has_begun, not names.isdisjoint(re.findall(_NAME, fault.title)[1:]), fault.requested_ns
+
+        return max((one for one in faults if (window := self._window_of(one))[0] <= at_ns <= window[1]), key=rank)
+
+    def explanation(self, observation: Observation) -> str:
+        """Return what explains an observation, such as "the fault kill db"; "" if nothing does."""
+        rule, from_ns = RULES.get(observation.kind, DEFAULT_RULE), observation.from_ns
+        if rule.by_fault and from_ns is not None:
+            to_ns = from_ns if observation.to_ns is None else observation.to_ns
+            faults = self._possible_causes(observation, rule, from_ns)
+            windows = self.windows if faults is self._case.fault_periods else self._windows_of(faults)
+            if any(begin <= from_ns <= end and to_ns <= end for begin, end, _ in windows):
+                return f"the fault {self._likeliest(faults, observation.subject, from_ns).title}"
+        for tolerance in self.tolerances:
+            if tolerance.name in rule.tolerances and tolerance.subject in (None, observation.subject):
+                return f"the tolerance {tolerance}"
+        return ""
+
+    def rule_on(self, observations: Iterable[Observation]) -> list[_Ruling]:
+        """Return the rulings, the most severe first. Like observations with the same explanation are merged."""
+        groups: dict[tuple[str, str, str, str], list[Observation]] = {}
+        for one in observations:
+            groups.setdefault((one.kind, one.subject, one.text, self.explanation(one)), []).append(one)
+        rulings = [self._ruling(group, key[-1]) for key, group in groups.items()]
+        return sorted(rulings, key=lambda ruling: _WORST_FIRST.index(ruling.effect))
+
+    def _ruling(self, group: Sequence[Observation], explanation: str) -> _Ruling:
+        first, rule = group[0], RULES.get(group[0].kind, DEFAULT_RULE)
+        times = [at for one in group for at in (one.from_ns, one.to_ns) if at is not None]
+        return _Ruling(
+            first.kind,
+            first.subject,
+            first.text,
+            EXPLAINED if explanation else rule.effect,
+            explained_by=explanation,
+            count=sum(one.count for one in group),
+            from_s=round(max(0.0, self._case.seconds(min(times))), 1) if times else None,
+            to_s=round(max(0.0, self._case.seconds(max(times))), 1) if times else None,
+            is_listed=not explanation or rule.is_always_listed,
+        )
+
+    def apply(self, check: Check) -> Check:
+        """Rule on a check's observations. One that is more severe than the check's verdict replaces that."""
+        if not check.observations:
+            return check
+        rulings = self.rule_on(check.observations)
+        check = replace(check, observations=(), rulings=(*check.rulings, *rulings[:_KEPT]))
+        worst = rulings[0].effect
+        if worst not in (INVALID, UNKNOWN):
+            return check
+        if _SEVERITY[worst] <= _SEVERITY[check.verdict]:
+            return check
+        return replace(check, verdict=worst, reason=describe([one for one in rulings if one.effect == worst]))
+
+
+def describe(rulings: Sequence[_Ruling]) -> str:
+    """Return the first few rulings as the reason of a check."""
+    return some_clauses([ruling.sentence for ruling in rulings], _NAMED)

@@ -1,0 +1,252 @@
+"""outages.csv: what each fault cost the clients, and min / median / max over the faults of a run.
+
+The outages and recovery times are those of `swarmproof.judge.outages.impact`. The other figures are measured on the combined
+timeline of the target's clients, until they have recovered or the next fault comes. An unknown figure is an empty cell.
+"""
+
+import statistics
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.outages import figures
+from swarmproof.judge.outages.affected import Clients
+from swarmproof.judge.outages.charts import PERIODS, periods_cell
+from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, writes_resumed_ns
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.impact import Impact, Outage, impacts_of
+from swarmproof.judge.outages.periods import GAP_NS
+from swarmproof.judge.outages.recovery import HISTORY, SECONDS, bound_of
+from swarmproof.judge.outages.request_timeline import Timeline, as_seconds
+from swarmproof.records.measurements.during import periods_of
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.plain_text import write_csv
+from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
+from swarmproof.records.run.run_info import RunInfo, Spread, read_run_info
+from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory, RunDirectoryError
+
+COLUMNS = (
+    "id",
+    "kind",
+    "chosen",
+    "elapsed_s",
+    "took_effect",
+    "detection_s",
+    "new_leader_s",
+    "first_ack_s",
+    "back_to_baseline_s",
+    "worst_client_gap_s",
+    "worst_key_gap_s",
+    "failed",
+    "unknown",
+    "delayed",
+    "lost_operations",
+    "p50_before_us",
+    "p99_before_us",
+    "p50_during_us",
+    "p99_during_us",
+    "p50_after_us",
+    "p99_after_us",
+    "healed_after_s",
+    "source",
+    "recovery_s",
+    "not_recovered",
+    "outage_s",
+    PERIODS,
+)
+SUMMED_UP = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s", "worst_client_gap_s")
+
+
+def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
+    """Write outages.csv, and add the users' recovery times to faults.jsonl. A second call writes the same figures.
+
+    Return {"first_ack_s": {"min", "median", "max", "count"}, ...}, or {} if no fault took effect.
+    Errors: HistoryError; RunDirectoryError when the latencies are damaged.
+    """
+    faults = [fault for fault in read_faults(run) if fault.took_effect]
+    if not faults:
+        return {}
+    history, facts, latency = UserHistory.read(run), _facts_of(run), LatencyStore.load(run)
+    impacts = impacts_of(faults, latency, facts, history)
+    clients = Clients(facts, latency.operations())
+    direct = [_for_clients(impact, clients) for impact in impacts]
+    for impact, of_clients in zip(impacts, direct, strict=True):
+        fault, is_unused = impact.fault, clients.misses(impact.fault)
+        if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
+            fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
+        attributed = replace(impact, outages=of_clients.outages | _unexplained(impact, direct))
+        figures = {
+            "outage_s": (impact.outage_s or None) if is_unused else impact.outage_s,
+            "first_ack_s": None if is_unused else _first_ack_s(of_clients, history),
+            "recovery_s": attributed.recovery_s,
+        }
+        fault.figures = {name: value for name, value in fault.figures.items() if name not in figures}
+        fault.figures |= {name: value for name, value in figures.items() if value is not None}
+        fault.not_recovered = attributed.unrecovered
+        append_fault(run, fault)
+    costs = _Costs(facts, history, latency)
+    faults = [impact.fault for impact in impacts]
+    rows = [
+        costs.of(impact.fault, faults[place + 1 :], direct[place]) | {PERIODS: periods_cell(impact.downtime)}
+        for place, impact in enumerate(impacts)
+    ]
+    with run.file(OUTAGES_CSV).open("w", newline="", encoding="utf-8") as file:
+        write_csv(file, [COLUMNS, *([row.get(column) for column in COLUMNS] for row in rows)])
+    return summary_of(rows)
+
+
+def _for_clients(impact: Impact, clients: Clients) -> Impact:
+    """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
+    names = () if clients.misses(impact.fault) else set(clients.affected_by(impact.fault).operations or impact.outages)
+    return replace(impact, outages={name: outage for name, outage in impact.outages.items() if name in names})
+
+
+def _unexplained(impact: Impact, direct: Sequence[Impact]) -> dict[str, Outage]:
+    """Return the outages after a fault that are not covered by the `direct` impact of any fault on its clients.
+
+    The plan need not state every dependency. These count for the recovery time, as they do for its threshold.
+    """
+    earlier = [one.outages for one in direct if one.first <= impact.first]
+    return {
+        name: outage
+        for name, outage in impact.outages.items()
+        if outage.periods and not any(name in known and known[name].end_s >= outage.end_s for known in earlier)
+    }
+
+
+def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:
+    """Return the time from a fault until the users' writes were acknowledged again, if the history shows it."""
+    fault, figures = impact.fault, impact.fault.figures
+    if figures.get("probe_ack_s") is not None:
+        until_ns = _gap_begins_by_ns(fault)
+    elif impact.recovery_s and any(map(history.covers, impact.outages)):
+        # No probe ran. A command takes effect at an unknown moment, so the whole outage is searched,
+        # but a gap that begins after the election is a second outage.
+        within_s = min(impact.recovery_s, figures.get("new_leader_s") or impact.recovery_s)
+        until_ns = fault.requested_ns + int(within_s * NS_PER_S)
+    else:
+        return None
+    first_ns = writes_resumed_ns(history, fault.requested_ns, until_ns)
+    return None if first_ns is None else as_seconds(first_ns - fault.requested_ns)
+
+
+def _gap_begins_by_ns(fault: FaultRecord) -> int:
+    """Return the latest time at which a reply can arrive that was sent before the fault took effect."""
+    exited_ns = fault.requested_ns + int((fault.figures.get("exit_s") or 0) * NS_PER_S)
+    return max(fault.effect_ns or 0, exited_ns) + GAP_NS
+
+
+def _facts_of(run: RunDirectory) -> dict[str, Any]:
+    try:
+        return read_run_info(run).to_json()
+    except RunDirectoryError:
+        return {}
+
+
+class _Costs:
+    """Makes the rows of outages.csv from a run's run.json, history and latencies. Ask for the faults in order."""
+
+    def __init__(self, facts: dict[str, Any], history: UserHistory, latency: LatencyStore) -> None:
+        load = RunInfo.from_json(facts).load
+        self._load_end_ns, self._is_open_load = load.end_ns, load.is_open
+        self._history, self._latency = history.key_value_part(), latency
+        self._clients = Clients(facts, latency.operations())
+        self._timelines: dict[tuple[str, ...], Timeline] = {}
+        self._charged = np.zeros(len(self._history.rows) if self._history else 0, np.bool_)
+        # By request name: when the latest fault so far was over.
+        self._over_ns: dict[str, int] = {}
+
+    def of(self, fault: FaultRecord, later: Sequence[FaultRecord] = (), direct: Impact | None = None) -> dict[str, Any]:
+        """Return the row of one fault, with None for what cannot be known. `later` are the faults after it, by time.
+
+        Requests are counted until the target's clients recovered: as in their `direct` impact, else as in the record.
+        """
+        recovery_s = direct.recovery_s if direct else fault.figures.get("recovery_s")
+        has_recovered = not (direct.unrecovered if direct else fault.not_recovered)
+        names, in_history = self._clients.affected_by(fault)
+        line = self._timeline(names)
+        begin_ns, last_ns = fault.requested_ns, int(self._latency.span().end_s * NS_PER_S)
+        end_ns = self._window_end_ns(fault, recovery_s or 0) if has_recovered else max(last_ns, begin_ns)
+        rivals = (one for one in later if not names or set(names) & set(self._clients.affected_by(one).operations))
+        next_ns = next((one.requested_ns for one in rivals), None)
+        end_ns = end_ns if next_ns is None else min(end_ns, next_ns)
+        finest = line
+        if in_history and self._history:
+            finest = line.with_history(self._history)
+            if self._load_end_ns is None:  # the history of an unfinished run goes on after its latencies
+                finest.end_s = max(line.end_s, end_ns / NS_PER_S, self._history.rows["end"].max() / NS_PER_S)
+        found = figures.figures(finest, begin_ns, end_ns, next_ns, self._charged)
+        if found and finest.history and self._is_open_load:  # a history lacks the wait between being due and being sent
+            found["delayed"] = max(found["delayed"], figures.delayed_at_least(line, begin_ns, end_ns, next_ns))
+        back_s = found.get("back_to_baseline_s")
+        over_ns = begin_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
+        previous_ns = max((self._over_ns[name] for name in names if name in self._over_ns), default=None)
+        # A fault that was not healed is measured until the clients were back to normal.
+        period = next(iter(periods_of([fault], 0)), None) if fault.healed_ns is not None else None
+        phases = figures.percentiles(line, begin_ns, max(over_ns, begin_ns), previous_ns, next_ns, period=period)
+        self._over_ns |= dict.fromkeys(names, over_ns)
+        if not has_recovered or (recovery_s == 0 and not _was_slower(phases)):
+            found.pop("back_to_baseline_s", None)  # it never came back, or never left
+        return {
+            "id": fault.id,
+            "kind": fault.kind,
+            "chosen": fault.chosen,
+            "elapsed_s": fault.elapsed_s,
+            "took_effect": fault.took_effect,
+            "new_leader_s": fault.figures.get("new_leader_s"),
+            "first_ack_s": fault.figures.get("first_ack_s"),
+            "healed_after_s": as_seconds(fault.healed_ns - begin_ns) if fault.healed_ns is not None else None,
+            "source": (HISTORY if finest.history else SECONDS) if found else "",
+            **found,
+            **phases,
+            "recovery_s": fault.figures.get("recovery_s") if found else fault.figures.get("recovery_s") or None,
+            "outage_s": fault.figures.get("outage_s"),
+            "not_recovered": len(fault.not_recovered) if found or fault.not_recovered else None,
+        }
+
+    def _timeline(self, names: tuple[str, ...]) -> Timeline:
+        if names not in self._timelines:
+            end_s = (
+                (self._latency.newest_second() or 0) + 1 if self._load_end_ns is None else self._load_end_ns / NS_PER_S
+            )
+            self._timelines[names] = Timeline(self._latency, names, end_s=end_s)
+        return self._timelines[names]
+
+    def _window_end_ns(self, fault: FaultRecord, recovery_s: float) -> int:
+        """Return the time of the first acknowledged write, else of the heal or the load's end; not before recovery."""
+        # A recovery at the very end of a second must not reach into the next one.
+        recovered_ns = fault.requested_ns + int(max(recovery_s - 1e-4, 0) * NS_PER_S)
+        first_ack_s = fault.figures.get("first_ack_s")
+        if first_ack_s is not None:
+            return max(fault.requested_ns + int(first_ack_s * NS_PER_S), recovered_ns)
+        ends_ns = [end_ns for end_ns in (fault.healed_ns, self._load_end_ns) if end_ns is not None]
+        return max(min(ends_ns, default=recovered_ns), recovered_ns)
+
+
+def _was_slower(phases: dict[str, int | None]) -> bool:
+    """Whether the median rose, or the p99 rose to a delay. A p99 of milliseconds doubles by chance."""
+    if phases["p50_before_us"] is None:
+        return False
+    p50, p99 = (BACK_FACTOR * (phases[f"{name}_before_us"] or 0) for name in ("p50", "p99"))
+    return (phases["p50_during_us"] or 0) > p50 or (phases["p99_during_us"] or 0) > max(p99, DELAYED_US)
+
+
+def summary_of(rows: Iterable[dict[str, Any]]) -> dict[str, dict[str, float]]:
+    """Return `min`, `median`, `max` and `count` of each figure over the rows of outages.csv that have it.
+
+    `whole_seconds` is the number of those values that are only bounds, because there was no history.
+    """
+    rows = list(rows)
+    found: dict[str, dict[str, float]] = {}
+    for name in SUMMED_UP:
+        values = [float(row[name]) for row in rows if row.get(name) is not None]
+        if values:
+            rounded = sum(row.get(name) is not None and bool(bound_of(name, row.get("source"))) for row in rows)
+            median = round(statistics.median(values), 4)
+            found[name] = Spread(
+                min=min(values), median=median, max=max(values), count=len(values), whole_seconds=rounded or None
+            ).to_json()
+    return found

@@ -1,0 +1,122 @@
+"""The users' individually recorded operations, reduced to the times and outcomes that make a timeline exact."""
+
+from collections.abc import Collection, Iterable, Iterator
+from functools import cached_property
+from itertools import chain
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from swarmproof.judge.outages.affected import WITH_HISTORY
+from swarmproof.records.histories.events import read_event_fields
+from swarmproof.records.histories.history import is_write
+from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL, INFO, OK, OURS, Operation, read_operations
+from swarmproof.records.run_directory import RunDirectory
+
+Ints = npt.NDArray[np.int64]
+Bools = npt.NDArray[np.bool_]
+Rows = npt.NDArray[np.void]
+
+#: The `end` of an operation that was never answered.
+NEVER: Final = 0
+#: The `client` and `key` of an operation that is not a key-value operation.
+NO_KEY: Final = -1
+
+#: One operation. `call` and `end` are monotonic nanoseconds; `client` and `key` only distinguish operations.
+#: `rejected_cas`: a compare-and-set that wrote nothing. It may only have found another value, so it bounds no outage.
+ROW: Final = np.dtype(
+    [
+        *((name, np.int64) for name in ("call", "end")),
+        *((name, np.int32) for name in ("client", "key")),
+        *((name, np.bool_) for name in ("ok", "unknown", "writes", "rejected_cas", "in_ledger")),
+    ]
+)
+
+
+class UserHistory:
+    """A table with one `ROW` per operation. `types` are the request types that it covers, such as "kv" and "queue"."""
+
+    def __init__(self, types: Collection[str], rows: Rows) -> None:
+        self.types, self.rows = types, rows
+
+    @classmethod
+    def read(cls, run: RunDirectory) -> "UserHistory":
+        """Read a run's history, without the supervisor's probes and the final reads. Errors: HistoryError."""
+        types: set[str] = set()
+        operations = (one for one in read_operations(run) if not one.final and one.process not in OURS)
+        rows = np.fromiter(chain(_operation_rows(operations), _event_rows(run, types)), ROW)
+        if np.any(rows["key"] != NO_KEY):
+            types.add(WITH_HISTORY)
+        if LEDGER in types and len(types) > 1:  # writes to an application must not shorten the outage of a store
+            rows = rows[~rows["in_ledger"]]
+        return cls(types, rows)
+
+    @classmethod
+    def of(cls, operations: Iterable[Operation]) -> "UserHistory":
+        """Make a history of key-value operations, with the rows in the same order."""
+        return cls({WITH_HISTORY}, np.fromiter(_operation_rows(operations), ROW))
+
+    def covers(self, name: str) -> bool:
+        """Whether the operations of this request name are in the history."""
+        return name.partition(" ")[0] in self.types
+
+    def key_value_part(self) -> "UserHistory | None":
+        """Return the key-value operations alone, or None if there are none."""
+        chosen = self.rows["key"] != NO_KEY
+        if not chosen.any():
+            return None
+        return self if chosen.all() else UserHistory({WITH_HISTORY}, self.rows[chosen])
+
+    @cached_property
+    def successes(self) -> Ints:
+        """The sorted times at which successful operations ended."""
+        return self._sorted("end", self.rows["ok"])
+
+    @cached_property
+    def acknowledged_writes(self) -> Ints:
+        """The sorted times at which writes were acknowledged."""
+        return self._sorted("end", self.rows["ok"] & self.rows["writes"])
+
+    @cached_property
+    def failures(self) -> Ints:
+        """The sorted times at which failed and unanswered operations were sent."""
+        return self._sorted("call", ~self.rows["ok"])
+
+    @cached_property
+    def completed(self) -> tuple[Ints, Ints, Bools]:
+        """The end, duration and success of every operation that ended, sorted by its end."""
+        rows = self.rows[self.rows["end"] != NEVER]
+        rows = rows[np.argsort(rows["end"], kind="stable")]
+        return rows["end"].copy(), rows["end"] - rows["call"], rows["ok"].copy()
+
+    def _sorted(self, column: str, chosen: Bools) -> Ints:
+        return np.sort(self.rows[column][chosen & ~self.rows["rejected_cas"]])
+
+
+def within(times: Ints, begin_ns: int, end_ns: int) -> Ints:
+    """Return the part of the sorted `times` from `begin_ns` to before `end_ns`."""
+    begin, end = np.searchsorted(times, (begin_ns, end_ns))
+    return times[begin:end]
+
+
+def _operation_rows(operations: Iterable[Operation]) -> Iterator[tuple[Any, ...]]:
+    clients: dict[tuple[str, int], int] = {}
+    keys: dict[str, int] = {}
+    for one in operations:
+        client = clients.setdefault((one.process, one.client), len(clients))
+        key = keys.setdefault(one.key, len(keys))
+        ok = one.status == OK or (one.status == FAIL and one.error == CONDITION_FAILED)
+        writes = bool(one.ok) if one.op == "cas" else one.op != "get"
+        rejected_cas = one.op == "cas" and (one.status == FAIL or one.error == CONDITION_FAILED)
+        yield one.call_ns, one.return_ns or NEVER, client, key, ok, one.status == INFO, writes, rejected_cas, False
+
+
+def _event_rows(run: RunDirectory, types: set[str]) -> Iterator[tuple[Any, ...]]:
+    """Yield the rows of all other workloads, and add their names to `types`."""
+    for _, _, model, what, _, value, call, end, status, _, _, final, _, _ in read_event_fields(run):
+        if not final:
+            types.add(model)
+            writes = is_write(model, what, value)
+            yield call, end or NEVER, NO_KEY, NO_KEY, status == OK, status == INFO, writes, False, model == LEDGER

@@ -1,0 +1,63 @@
+"""The words for the figures of outages.csv. A figure that is known only in whole seconds is marked as a bound.
+
+>>> recovery_lines({"detection_s": {"min": 0.78, "median": 0.78, "max": 0.78, "count": 1, "whole_seconds": 1}})
+['first error or silence within 0.78 s']
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+from swarmproof.records.run.run_info import Spread
+
+#: Columns of outages.csv with their words, in the order in which they are shown.
+WORDS: Final = {
+    "detection_s": "first error or silence",
+    "new_leader_s": "new leader",
+    "first_ack_s": "first acknowledged write",
+    "recovery_s": "all requests working again",
+    "back_to_baseline_s": "response times normal again",
+    "worst_client_gap_s": "longest wait of one client",
+}
+
+#: The values of the column `source`: figures come from single operations, or from counts per second.
+HISTORY: Final = "history"
+SECONDS: Final = "seconds"
+
+#: In whole seconds, a time since the fault is an upper bound, and a gap a lower bound.
+_BOUNDS: Final = {
+    "outage_s": "≤ ",
+    "detection_s": "≤ ",
+    "recovery_s": "≤ ",
+    "back_to_baseline_s": "≤ ",
+    "worst_client_gap_s": "≥ ",
+}
+_SPOKEN: Final = {"≤ ": "within", "≥ ": "after at least", "": "after"}
+
+_TOLD: Final = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s")
+_TOLD_WITH_THE_FAULT: Final = frozenset({"new_leader_s", "first_ack_s", "recovery_s"})
+
+
+def bound_of(name: str, source: object) -> str:
+    """Return the prefix of a figure of outages.csv: `≤ ` or `≥ ` if its `source` makes it a bound, else ""."""
+    return _BOUNDS.get(name, "") if source == SECONDS else ""
+
+
+def bound_over_faults(name: str, figures: Mapping[str, float]) -> str:
+    """Return the `bound_of` a figure that is summarized over several faults, as under `recovery` in run.json."""
+    return bound_of(name, SECONDS if Spread.from_json(figures).whole_seconds else HISTORY)
+
+
+def recovery_lines(recovery: Mapping[str, Mapping[str, float]]) -> list[str]:
+    """Describe run.json's `recovery`, one line per figure. With a single fault, omit what the fault's line shows."""
+    lines = []
+    for name in _TOLD:
+        spread = Spread.from_json(recovery.get(name, {}))
+        if not spread.is_complete or (name == "recovery_s" and not spread.max):
+            continue
+        when = _SPOKEN[bound_over_faults(name, recovery[name])]
+        if spread.count != 1:
+            low, middle, high = (f"{value:.2f} s" for value in (spread.min, spread.median, spread.max))
+            lines.append(f"{WORDS[name]} {when} {low} to {high} (median {middle}, {spread.count:.0f} faults)")
+        elif name not in _TOLD_WITH_THE_FAULT:
+            lines.append(f"{WORDS[name]} {when} {spread.max:.2f} s")
+    return lines

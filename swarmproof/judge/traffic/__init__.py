@@ -1,0 +1,1 @@
+"""Which members the load reached, according to the recorded traffic."""

@@ -1,0 +1,109 @@
+"""Attaches the extension to Locust when it is imported: adds its options, and a `Commander` or `Worker` per process.
+
+It works the same in a local runner, with ``--master``, ``--worker`` or ``--processes``, and in the web UI. The master
+or local runner creates the run directory. Workers on its machine write into that; others send their records with
+Locust's reports. `conclusion.claims` decides which tests are recorded.
+"""
+
+import atexit
+import logging
+import os
+import sys
+from importlib import import_module
+from typing import Any
+
+import gevent
+from locust import events
+from locust.runners import WorkerRunner
+
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.load.fleet.conclusion import thresholds, tolerances
+from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
+from swarmproof.load.fleet.conclusion.script_exit import script_exit
+from swarmproof.load.fleet.conclusion.summary import stream_of
+from swarmproof.load.fleet.load_control import busy_poll
+from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_greenlet
+from swarmproof.load.fleet.load_control.pauses import prepare_worker
+from swarmproof.load.fleet.monitoring.metrics import add_options as add_metrics_options
+from swarmproof.load.fleet.processes.master import Commander
+from swarmproof.load.fleet.processes.worker import Worker
+from swarmproof.load.fleet.recording import name_limit
+from swarmproof.load.fleet.recording.redacted_output import redact_locust_output
+from swarmproof.load.fleet.startup.idle_options import refuse_idle_options
+from swarmproof.load.locust_adapter.default_options import remember_default_options
+from swarmproof.load.locust_adapter.html_report import extend_html_report
+from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
+from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
+from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
+from swarmproof.load.own_options import add_own_options
+from swarmproof.load.web_guard import guard_web_ui
+from swarmproof.targets.runtime.lost_output import flush_or_drop
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+def _add_options(parser: Any) -> None:
+    # `--rate` serves every user class. By name, because the package `load` is built on this one.
+    import_module("swarmproof.load.timing.sharing")
+    parser.add_argument(
+        "--run-dir",
+        default="",
+        metavar="DIR",
+        help="run directory to write to (default: runs/<time>-<scenario>)",
+        env_var="SWARMPROOF_RUN_DIR",
+        include_in_web_ui=False,  # the form must not choose where files are written
+    )
+    busy_poll.add_options(parser)
+    thresholds.add_options(parser)
+    tolerances.add_options(parser)
+    name_limit.add_options(parser)
+    add_metrics_options(parser)
+    if refuse_idle_options not in listeners_of(events.init):  # now it follows the listeners of the locustfile
+        events.init.add_listener(refuse_idle_options)
+
+
+def _on_init(environment: Any, **_: Any) -> None:
+    """Attach one extension to this process's environment (Locust fires init once per process)."""
+    if environment.parsed_options is None or environment.runner is None:
+        return  # Locust is used as a library, and its caller decides what happens with the results
+    for stream in sys.stderr, stream_of(environment.parsed_options):
+        atexit.register(flush_or_drop, stream)  # the exit code is the verdict, also if nobody reads the messages
+    is_worker = isinstance(environment.runner, WorkerRunner)
+    extension = Worker(environment) if is_worker else Commander(environment)
+    environment.swarmproof = extension
+    if needs_records(environment):
+        extension.observe_users()
+    extension.listen()
+    name_limit.NameLimit(environment)
+    if isinstance(extension, Commander):
+        extend_html_report(extension.html_sections)
+        if environment.web_ui:
+            _extend_web_ui(extension)
+
+
+def _extend_web_ui(extension: Commander) -> None:
+    from swarmproof.load.fleet.monitoring.live_run import Live
+    from swarmproof.load.fleet.web import attach, login
+
+    attach(extension.environment, Live(extension))
+
+    def check_login() -> None:  # when all listeners of init have run: a locustfile may bring a login of its own
+        if sentence := login.problem(extension.environment.web_ui):
+            logger.error("%s", sentence)
+            logging.shutdown()
+            # Nothing has begun yet; a gentle end would let the web server start meanwhile, and complain.
+            os._exit(EXIT_HARNESS)
+
+    gevent.spawn(check_login)
+
+
+hold_spawning_until_init()
+before_worker_connects(prepare_worker)
+escape_locust_csv()
+remember_default_options()
+interrupt_in_main_greenlet()
+add_own_options(_add_options)
+guard_web_ui()
+prepend_listener(events.init, lambda environment, **_: script_exit.attach(environment, needs_verdict))
+events.init.add_listener(_on_init)
+redact_locust_output()

@@ -1,0 +1,18 @@
+"""`python -P -m swarmproof.load.fleet.conclusion RUN` concludes a run. It does not import Locust, so nothing is patched."""
+
+import sys
+from pathlib import Path
+
+from swarmproof.targets.runtime.program import run_as_program
+
+
+def _conclude() -> None:
+    from swarmproof.records.run_directory import RunDirectory
+    from swarmproof.report.conclusion import conclude
+    from swarmproof.report.text.printer import Printer
+
+    sys.exit(conclude(RunDirectory(Path(sys.argv[1])), Printer(quiet=False)).exit_code)
+
+
+if __name__ == "__main__":
+    run_as_program(_conclude)

@@ -1,0 +1,54 @@
+"""Decides whether a test under plain `locust` gets a verdict, and whether it gets a run directory.
+
+the test has                                             records  verdict
+a ledger, an invariant, a store's users, or a threshold  yes      yes
+users that check every reply; --junit-xml, --tolerate    yes      yes; a nonzero exit code of Locust's is kept
+another option of the extension, or its import           yes      no
+a rate that counts tasks                                 yes      no
+none of these: a plain load test                         no       no
+
+A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` with ours creates no files.
+"""
+
+from typing import Any, Final
+
+from swarmproof.load.fleet.final_reading import declared_reads
+from swarmproof.load.fleet.load_control.rate_scope import rate_scope
+from swarmproof.load.own_options import own_option
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.offered import TASKS
+from swarmproof.records.measurements.request_names import MAX_NAMES
+
+#: The options that need records, with their defaults.
+_RECORDING_OPTIONS: Final = {"run_dir": "", "metrics_port": "", "busy_poll": False, "max_names": MAX_NAMES}
+
+_records_every_test = False
+
+
+def record_every_test() -> None:
+    """Give plain load tests a run directory too."""
+    global _records_every_test
+    _records_every_test = True
+
+
+def has_claims(environment: Any) -> bool:
+    """Whether the test checks stored data or has thresholds."""
+    return bool(declared_reads(environment.user_classes) or own_option(environment.parsed_options, "threshold"))
+
+
+def needs_verdict(environment: Any, recorded: LatencyStore | None = None) -> bool:
+    """Whether the test is more than a load test. After it, `recorded` shows whether there were replies to check."""
+    checks_replies = any(getattr(user, "_checks_replies", False) for user in environment.user_classes)
+    if recorded is not None and (one_way := recorded.evidence.one_way):
+        checks_replies &= not all(
+            name in one_way or recorded.evidence.is_connection_attempt(name) for name in recorded.operations()
+        )
+    has_option = any(own_option(environment.parsed_options, name) for name in ("junit_xml", "tolerate"))
+    return has_claims(environment) or checks_replies or has_option
+
+
+def needs_records(environment: Any) -> bool:
+    """Whether the test gets a run directory."""
+    options = environment.parsed_options
+    has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())
+    return _records_every_test or has_option or needs_verdict(environment) or rate_scope(environment).counts == TASKS

@@ -1,0 +1,37 @@
+"""What a plain Locust run says at its end: percentiles in microsecond resolution, and where the records are."""
+
+import sys
+from typing import Any, TextIO
+
+from swarmproof.records.measurements.breakers import read_breakers
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.violations import read_violations
+from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.text.lines import failed_lines, labelled, load_lines, reply_lines
+from swarmproof.report.text.terminal import printable
+from swarmproof.report.topics.breakers import breaker_lines
+from swarmproof.report.topics.failures import failures_of
+from swarmproof.report.topics.metrics import metric_lines
+from swarmproof.report.topics.table import table_lines
+from swarmproof.targets.runtime.lost_output import write_or_drop
+
+
+def stream_of(options: Any) -> TextIO:
+    """Where the end of a run is told: with `--json`, standard output belongs to Locust's JSON."""
+    return sys.stderr if getattr(options, "json", False) else sys.stdout
+
+
+def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> None:
+    """Print percentiles, failures, the generator's health, protocol violations and the run directory."""
+    table = table_lines([store.summary(name) for name in store.operations()])
+    load = read_run_info(run).load
+    lines = ["", *table, ""] if table else []
+    if metrics := metric_lines(store.metrics):
+        lines += [*metrics, ""]
+    lines += [labelled("note", text) for text in store.metrics.notes()]
+    lines += [text for _, text in failed_lines(failures_of(load.to_json()))]
+    lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
+    lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
+    lines.append(labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)"))
+    write_or_drop(stream, "\n".join(map(printable, lines)) + "\n")

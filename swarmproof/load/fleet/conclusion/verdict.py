@@ -1,0 +1,122 @@
+"""Concludes the tests of a Locust process that has no supervisor, and sets its exit code.
+
+The conclusion has a process of its own: it must not be patched by gevent, nor block the heartbeats of a master.
+"""
+
+import logging
+import os
+import subprocess
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from swarmproof.core.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, _worst
+from swarmproof.load.fleet.conclusion.claims import needs_verdict
+from swarmproof.load.fleet.conclusion.locust_exit import locust_exit
+from swarmproof.load.fleet.conclusion.script_exit import exit_status
+from swarmproof.load.fleet.conclusion.summary import stream_of
+from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.runners import _forget_unhandled_exception
+from swarmproof.load.own_options import own_option
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.run_info import update_load_info
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.report.junit_file import WorstTest, mark_unfinished, request_junit_file
+from swarmproof.report.result import _process_exit_code
+from swarmproof.targets.runtime.lost_output import write_or_drop
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+class Judged(NamedTuple):
+    """The exit code of the verdict, and the report for the console."""
+
+    exit_code: int
+    text: str
+
+
+class Verdicts:
+    """The verdicts of all tests of one master or local runner. Under a supervisor it only passes on `--junit-xml`."""
+
+    def __init__(self, environment: Any) -> None:
+        self._environment = environment
+        junit = own_option(environment.parsed_options, "junit_xml")
+        self._junit = Path(junit).absolute() if junit else None
+        self._worst = WorstTest()
+        self._unprinted = ""
+        self._earlier_exit_code: Any = None  # chosen by the locustfile in an earlier test
+        #: Whether the current test is to be concluded by this process.
+        self.is_due = False
+        # A headless process has one test, and must not pass if it ends before that begins.
+        self._lacks_verdict = not environment.web_ui and self._is_needed()
+        if self._junit:
+            mark_unfinished(self._junit)
+
+    def _is_needed(self) -> bool:
+        return not is_planned(self._environment.parsed_options) and needs_verdict(self._environment)
+
+    def expect(self) -> None:
+        """A test was started in the web UI. It counts as unknown unless it begins and is concluded."""
+        if self._lacks_verdict:
+            self._worst.exit_code = _worst(self._worst.exit_code, EXIT_UNKNOWN)
+        elif self.is_due:  # Locust keeps these for the whole process, but they belong to the previous result
+            _forget_unhandled_exception()
+            if chosen := self._environment.process_exit_code:
+                self._earlier_exit_code = self._earlier_exit_code or chosen
+                self._environment.process_exit_code = None
+        self.is_due, self._lacks_verdict = False, self._is_needed()
+        if self._junit:
+            mark_unfinished(self._junit)
+
+    def begin(self, run: RunDirectory | None) -> None:
+        """A test begins; `run` is None if it is not recorded. Errors: OSError."""
+        if self.is_due and self._lacks_verdict:  # the final reads of the previous test raised
+            self._worst.exit_code = _worst(self._worst.exit_code, EXIT_UNKNOWN)
+        self.is_due = self._lacks_verdict = run is not None and self._is_needed()
+        if self._junit and run is not None:
+            mark_unfinished(self._junit)
+            request_junit_file(run, self._junit)
+
+    def conclude(self, run: RunDirectory, recorded: LatencyStore) -> None:
+        """Conclude the current test, unless it was only a load test after all. Call it after the final reads."""
+        if not needs_verdict(self._environment, recorded):
+            self.is_due = self._lacks_verdict = False
+            return
+        try:
+            update_load_info(run, LoadInfo(locust_exit=locust_exit(self._environment)))
+            exit_code, self._unprinted = conclude_in_child(run)
+        except (OSError, RunDirectoryError) as error:
+            logger.error("no verdict: %s", error)
+            exit_code = EXIT_HARNESS
+        self._worst.add(run, exit_code)
+        self._lacks_verdict = False
+
+    def print_report(self) -> None:
+        """Print the report of the last concluded test, unless that has been done."""
+        text, self._unprinted = self._unprinted, ""
+        write_or_drop(stream_of(self._environment.parsed_options), text)
+
+    def set_exit_code(self, last: RunDirectory | None) -> None:
+        """Make Locust exit with the code of the worst test. `last` is the directory of the last one."""
+        if self._earlier_exit_code and not self._environment.process_exit_code:
+            self._environment.process_exit_code = exit_status(self._earlier_exit_code)
+        exit_code = self._worst.exit_code
+        if self._lacks_verdict:
+            logger.warning("there is no verdict: the test did not begin, or was interrupted before it was checked")
+            exit_code = _worst(exit_code, EXIT_UNKNOWN)
+        elif exit_code and self._worst.run not in (None, last):
+            logger.warning("an earlier test decides the exit code: %s", self._worst.run and self._worst.run.path)
+        if exit_code and not self._environment.process_exit_code:
+            self._environment.process_exit_code = _process_exit_code(exit_code, locust_exit(self._environment))
+
+
+def conclude_in_child(run: RunDirectory) -> Judged:
+    """Run `swarmproof.report.conclusion.conclude` in a new process. Errors: OSError."""
+    command = own_program(__package__, str(run.path))
+    done = subprocess.run(command, env=os.environ | own_environment(), stdout=subprocess.PIPE, check=False)
+    text = done.stdout.decode(errors="replace")
+    if text and done.returncode in _BY_SEVERITY:
+        return Judged(done.returncode, text)
+    logger.error("no verdict: the check of %s ended with status %d", run.path, done.returncode)
+    return Judged(EXIT_HARNESS, text)

@@ -1,0 +1,180 @@
+"""How a worker's records reach the master: latency deltas always, whole files when no disk is shared.
+
+A worker on the master's machine writes its files straight into the run directory. A remote worker writes into a
+temporary directory, and sends the new bytes of its files with each of Locust's reports.
+"""
+
+import re
+import shutil
+import tempfile
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any
+
+from swarmproof.load.fleet.startup.run_directory import token_in
+from swarmproof.records.measurements.breakers import BREAKER_FILES
+from swarmproof.records.measurements.latency import Delta
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.storage.appending import NOT_RECEIVED, PROCESS_FOLDERS, error_name, note_stopped, stopped_here
+
+#: The key of our part in Locust's worker reports.
+REPORT_KEY = "swarmproof"
+
+#: Worker to master, at the start of a test: whether the worker is remote, and which ports it cannot reach.
+HELLO = "swarmproof_hello"
+
+#: Worker to master, before its first users: its monotonic time, and the name of that clock.
+USERS_START = "swarmproof_users_start"
+
+#: Master to worker: the files to send again, each with the offset at which to resume.
+RESEND = "swarmproof_resend"
+
+#: The most file content in one report; a larger one would delay heartbeats.
+SHIP_BYTES_PER_REPORT = 4 << 20
+
+#: Deltas kept for a master that cannot be reached: ten minutes of one a second.
+MAX_UNSHIPPED_DELTAS = 600
+
+#: The only files at the top level of the run directory that a worker may write.
+_FILES = (BREAKER_FILES,)
+_NAME = re.compile(r"[A-Za-z0-9_.-]{1,200}\Z")
+
+
+class Shipper:
+    """The worker's side: collects the latency deltas and new file content for the next report."""
+
+    def __init__(self, process: str, token: str = "") -> None:
+        """`token` identifies the test's run directory; see `startup.run_directory.mark`."""
+        self._process, self._token = process, token
+        self._deltas: list[Delta] = []
+        self._local: Path | None = None
+        self._offsets: dict[str, int] = {}
+        #: Where the worker writes: the run directory, or its temporary one.
+        self.directory: Path | None = None
+        #: Whether the last report had no room for everything.
+        self.is_behind = False
+
+    def local_directory(self) -> Path:
+        """Create a temporary directory whose files are sent to the master from now on. `close` removes it."""
+        self._local = Path(tempfile.mkdtemp(prefix="swarmproof-worker-"))
+        return self._local
+
+    def add(self, delta: Delta) -> None:
+        """Queue a delta for the next report. Above `MAX_UNSHIPPED_DELTAS`, the oldest are dropped."""
+        if delta["operations"] or "evidence" in delta or "metrics" in delta:
+            self._deltas.append(delta)
+            del self._deltas[:-MAX_UNSHIPPED_DELTAS]
+
+    def take(self) -> dict[str, Any]:
+        """Return and forget the content of the next report.
+
+        It has `deltas`, `files` as [name, offset, bytes], the `sizes` sent so far, which reveal a lost report, and the
+        files that were `stopped` by an error.
+        """
+        deltas, self._deltas = self._deltas, []
+        files, stopped = self._new_bytes(), stopped_here(self.directory) if self.directory else {}
+        sizes = dict(self._offsets) if self._local else {}
+        of_files = {"token": self._token, "files": files, "sizes": sizes, "stopped": stopped}
+        return {"process": self._process, "deltas": deltas, **of_files}
+
+    def _new_bytes(self) -> list[list[Any]]:
+        if self._local is None:
+            return []
+        parts: list[list[Any]] = []
+        self.is_behind = False
+        room = SHIP_BYTES_PER_REPORT
+        for pattern in (*_FILES, *(f"{folder}/*" for folder in PROCESS_FOLDERS)):
+            for path in sorted(self._local.glob(pattern)):
+                name = path.relative_to(self._local).as_posix()
+                offset = self._offsets.get(name, 0)
+                with path.open("rb") as file:
+                    file.seek(offset)
+                    data = file.read(room)
+                if data:
+                    parts.append([name, offset, data])
+                    self._offsets[name] = offset + len(data)
+                    room -= len(data)
+                if room <= 0:
+                    self.is_behind = True
+                    return parts
+        return parts
+
+    @property
+    def is_remote(self) -> bool:
+        """Whether the worker writes to a local directory, so that the master has only what was sent."""
+        return self._local is not None
+
+    def rewind(self, lacking: dict[str, int]) -> None:
+        """Send files again after a lost report. `lacking` maps each name to the size of the master's copy."""
+        for name, offset in lacking.items():
+            if offset < self._offsets.get(name, 0):
+                self._offsets[name] = offset
+
+    def close(self) -> None:
+        if self._local:
+            shutil.rmtree(self._local, ignore_errors=True)
+            self._local = None
+
+
+class Receiver:
+    """The master's side: writes the file content in workers' reports into the run directory."""
+
+    def __init__(self, run: RunDirectory) -> None:
+        self._run, self._token = run, token_in(run.path)
+        #: The incomplete files of the last report's worker, with the offset from which to send them again.
+        self.lacking: dict[str, int] = {}
+        #: The same files of all workers, each with the name of the error.
+        self._incomplete: dict[Path, str] = {}
+
+    def _is_current(self, report: dict[str, Any]) -> bool:
+        """A worker that has not begun this test yet still reports on the previous one."""
+        return bool(report.get("token", self._token) == self._token)
+
+    def accept(self, report: dict[str, Any]) -> list[Delta]:
+        """Write a report's files and return its deltas. Raises ValueError for a name that is not a record file."""
+        self.lacking = {}
+        if not self._is_current(report):
+            return []
+        sent = {str(name): int(size) for name, size in report.get("sizes", {}).items()}
+        for name, offset, data in report.get("files", ()):
+            self._write(self._path_of(str(name)), int(offset), bytes(data))
+            sent.setdefault(str(name), int(offset) + len(data))
+        for name, sent_bytes in sent.items():
+            path = self._path_of(name)
+            if (size := _size_of(path)) < sent_bytes:
+                self.lacking[name] = size
+                self._incomplete.setdefault(path, NOT_RECEIVED)
+            else:
+                self._incomplete.pop(path, None)
+        for name, error in report.get("stopped", {}).items():
+            note_stopped(self._path_of(str(name)), error if str(error).isalnum() else "EIO")
+        deltas: list[Delta] = report.get("deltas", [])
+        return deltas
+
+    def note_incomplete_files(self) -> None:
+        """Mark the files that are still incomplete. Call it when no further report is expected."""
+        for path, error in self._incomplete.items():
+            note_stopped(path, error)
+
+    def _path_of(self, name: str) -> Path:
+        folder, _, file_name = name.rpartition("/")
+        allowed = folder in PROCESS_FOLDERS if folder else any(fnmatchcase(file_name, pattern) for pattern in _FILES)
+        if not allowed or not _NAME.match(file_name):
+            raise ValueError(f"a worker may not write {name!r}")
+        return self._run.path / folder / file_name
+
+    def _write(self, path: Path, offset: int, data: bytes) -> None:
+        """Keep the file a prefix of the worker's. After a lost report or an error, the worker sends the rest again."""
+        if offset > _size_of(path):
+            return
+        try:
+            path.parent.mkdir(exist_ok=True)
+            with path.open("r+b" if path.exists() else "w+b") as file:
+                file.seek(offset)
+                file.write(data)
+        except OSError as error:
+            self._incomplete[path] = error_name(error)
+
+
+def _size_of(path: Path) -> int:
+    return path.stat().st_size if path.exists() else 0

@@ -1,0 +1,28 @@
+"""Moves two pauses of the load generator before the load, where they cannot be mistaken for the server's latency.
+
+Locust's `Runner.stop` calls `inspect.stack()`. The first call in a process resolves the file of every module, which
+blocks the event loop for 30 to 100 ms while the last requests are in flight. `inspect` caches the result, so one early
+call avoids this.
+
+A full garbage collection visits every long-lived object of Locust, Flask and numpy, which takes 30 to 110 ms.
+`gc.freeze` excludes them, so that collections under load visit only the objects that the load created.
+"""
+
+import gc
+import inspect
+
+from swarmproof.records.measurements.latency_recorder import warm_up
+
+
+def prepare_worker() -> None:
+    """Do the slow part before a worker reports ready. On a busy machine it would block the heartbeat for seconds."""
+    inspect.stack()
+    warm_up()
+
+
+def take_pauses_now() -> None:
+    """Fill `inspect`'s cache and freeze existing objects. Call it before a test's users exist; it takes about 0.1 s."""
+    inspect.stack()
+    gc.unfreeze()  # what an earlier test froze may be garbage now
+    gc.collect()
+    gc.freeze()

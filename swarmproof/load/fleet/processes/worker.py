@@ -1,0 +1,130 @@
+"""A worker's part in a run: it runs users, and sends their records to the master with Locust's reports."""
+
+import contextlib
+import logging
+import os
+import socket
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import gevent
+from locust.exception import RPCError
+
+from swarmproof.load.fleet.conclusion.claims import needs_records
+from swarmproof.load.fleet.conclusion.script_exit import exit_status, script_exit
+from swarmproof.load.fleet.distributed import clock_offsets
+from swarmproof.load.fleet.distributed.loopback_targets import unreachable_ports
+from swarmproof.load.fleet.distributed.master_watch import MasterWatch
+from swarmproof.load.fleet.distributed.receipts import Receipts
+from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Shipper
+from swarmproof.load.fleet.processes.base import RunExtension
+from swarmproof.load.fleet.recording.user_records import Loading
+from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.fleet.startup.run_directory import is_same_directory
+from swarmproof.load.locust_adapter.run_time import before_first_users
+from swarmproof.load.locust_adapter.runners import send_report
+from swarmproof.load.own_options import own_option
+from swarmproof.records.clock import clock_name
+from swarmproof.records.measurements.latency import Delta
+from swarmproof.records.recorder import recorder
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+class Worker(RunExtension):
+    """Writes into the run directory on the master's machine, otherwise into a temporary one that it sends."""
+
+    on_the_second = False
+
+    def __init__(self, environment: Any) -> None:
+        self.loading: Loading
+        super().__init__(environment, Loading(environment, self._ship))
+        self._process = ""
+        self._has_ended = False
+        self._exit_code = 0  # set by the locustfile during a test, and passed on to the master
+        self._shipper: Shipper | None = None
+        self._master_watch = MasterWatch("")
+        self._receipts = Receipts(environment.runner)
+        clock_offsets.attach(environment.runner, lambda: self._process)
+        environment.runner.register_message(RESEND, self._on_resend)
+
+    def listen(self) -> None:
+        super().listen()
+        self.environment.events.report_to_master.add_listener(self._on_report_to_master)
+        self.environment.events.quitting.add_listener(self._receipts.wait)
+        before_first_users(self.environment.runner, self._announce_users)
+
+    def _announce_users(self) -> None:
+        if self.is_recording:
+            self.environment.runner.send_message(USERS_START, {"at_ns": time.monotonic_ns(), "clock": clock_name()})
+
+    def _begin(self) -> bool:
+        options = self.environment.parsed_options
+        process = f"worker-{socket.gethostname()}-{os.getpid()}"
+        directory = Path(own_option(options, "run_dir") or "")
+        if self._shipper:  # of the previous test
+            self._shipper.close()
+        if not getattr(options, "run_is_recorded", needs_records(self.environment)):
+            self._shipper = None
+            return False
+        self._shipper, self._has_ended = Shipper(process, getattr(options, "run_token", "")), False
+        for user in self.environment.user_classes:
+            user.host = getattr(options, "run_hosts", {}).get(user.__name__, user.host)
+            if port := getattr(options, "run_ports", {}).get(user.__name__):
+                user.port = port
+        if not is_same_directory(directory, getattr(options, "run_token", "")):
+            directory = self._shipper.local_directory()
+        self._shipper.directory = directory
+        self._master_watch = MasterWatch(getattr(options, "run_master", ""))
+        self.loading.start(directory, process)
+        self._process = process
+        hello = {"is_remote": self._shipper.is_remote, "unreachable_ports": unreachable_ports(self.environment)}
+        self.environment.runner.send_message(HELLO, hello)
+        return True
+
+    def _end(self) -> None:
+        """Send all remaining records now, in as many reports as it takes: the final reads wait for them."""
+        self._has_ended = True
+        script_exit.apply()
+        if chosen := self.environment.process_exit_code:
+            self._exit_code = exit_status(chosen)
+            if is_planned(self.environment.parsed_options):  # the supervisor would take it for a crash
+                self.environment.process_exit_code = script_exit.code = None
+        with contextlib.suppress(RPCError):  # the master then counts this worker as lost
+            send_report(self.environment.runner)
+            while self._shipper and self._shipper.is_behind:
+                send_report(self.environment.runner)
+
+    def _tick(self) -> Iterator[None]:
+        if self._master_watch.has_died():
+            logger.error("the master has died: stopping users, writing records and exiting")
+            gevent.spawn(self.environment.runner.quit)  # not from the ticker, which the end of the run kills
+        yield from self.loading.tick()
+
+    def _ship(self, delta: Delta) -> None:
+        if self._shipper:
+            self._shipper.add(delta)
+
+    def _on_report_to_master(self, data: dict[str, Any], **_: Any) -> None:
+        if self._shipper:
+            self.loading.flush()
+            wants_receipt = self._has_ended and self._shipper.is_behind
+            self._receipts.awaited += wants_receipt
+            data[REPORT_KEY] = self._shipper.take() | {
+                "health": self.loading.probe.take(),
+                "offered": recorder.offered.take(),
+                "little": self.loading.little.take(),
+                "wants_receipt": wants_receipt,
+                "exit_code": self._exit_code,
+                "is_last": self._has_ended and not self._shipper.is_behind,
+            }
+
+    def _on_resend(self, msg: Any, **_: Any) -> None:
+        if self._shipper:
+            self._shipper.rewind(msg.data)
+
+    def _on_quit(self, **_: Any) -> None:
+        if self._shipper:
+            self._shipper.close()

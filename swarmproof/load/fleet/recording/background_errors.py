@@ -1,0 +1,286 @@
+"""Counts the exceptions that end greenlets, threads, futures and asyncio tasks, of which Locust hears nothing.
+
+The script may still fetch such an exception, as with `greenlet.get()`. It then counts only if it leaves a task. So each
+one is kept until it is raised again, which gives it a new traceback, or until nobody can fetch it any more.
+"""
+
+import functools
+import logging
+import sys
+import threading
+import time
+import traceback
+import weakref
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future
+from dataclasses import dataclass
+from types import FrameType, TracebackType
+from typing import Any, Final
+
+import gevent
+from gevent.hub import Hub
+
+from swarmproof.load.fleet.recording.listener_errors import listener_errors
+from swarmproof.load.fleet.recording.script_exceptions import (
+    is_ours,
+    is_users,
+    lacked_setup,
+    observe_internal_error,
+    place_of,
+    second_of_loss,
+)
+from swarmproof.load.locust_adapter.frames import is_locusts
+from swarmproof.load.locust_adapter.http_clients.in_flight import record_unreported
+from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.records.measurements.evidence import Evidence, Place
+
+#: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
+_MAX_PENDING: Final = 2_000
+#: Fetching is noticed once a second, so its delay is known to about this.
+_SLACK_S: Final = 2.0
+#: Packages that only start or call the code whose exception it is.
+_RUNNERS: Final = frozenset({"gevent", "threading", "concurrent", "asyncio", "functools", "contextlib"})
+#: The web UI's server reports broken connections of browsers, which are not part of the test.
+_SERVERS: Final = frozenset({"gevent.pywsgi", "gevent.baseserver", "gevent.server"})
+
+
+@dataclass(slots=True)
+class _Failure:
+    error: BaseException
+    tb: TracebackType | None
+    #: Returns the greenlet or future from which it can be fetched; None once that is gone.
+    holder: Callable[[], Any]
+    at_s: float
+    loss_s: int | None
+    is_spawned_by_script: bool
+    is_task: bool
+    lacks_setup: bool
+
+    @property
+    def is_handled(self) -> bool:
+        if self.error.__traceback__ is not self.tb or getattr(self.error, "is_seen", False):
+            return True
+        # asyncio notes whether a task's exception was fetched, and reports it itself when the task is collected.
+        return self.is_task and not getattr(self.holder(), "_log_traceback", False)
+
+    @property
+    def place(self) -> Place:
+        return place_of(self.error, self.tb)
+
+
+class BackgroundErrors:
+    """The uncaught exceptions of one process. `add` may be called from any thread."""
+
+    def __init__(self) -> None:
+        self._pending: deque[_Failure] = deque()
+        #: The longest time after which an exception from each place was fetched.
+        self._fetched_after_s: dict[Place, float] = {}
+        self._hub: Any = None
+        #: Is offered each `sys.exit` of the script outside the main greenlet, and returns whether it ends the run.
+        self.on_exit: Callable[[SystemExit], bool] = lambda _: False
+
+    def watch(self) -> None:
+        """Install the hooks, once. They leave the usual tracebacks and exit codes alone."""
+        if self._hub is None:
+            self._hub = gevent.get_hub()
+            _watch_greenlets(self.add, lambda error: self.on_exit(error))  # noqa: PLW0108  # it is set later
+            _watch_threads(self.add)
+            _watch_futures(self.add)
+            _watch_asyncio(self.add)
+
+    def add(self, error: BaseException | None, holder: Any = None) -> None:
+        """Note an exception that has ended something. Without `holder`, it cannot be fetched."""
+        if not isinstance(error, Exception | gevent.Timeout) or isinstance(error, ENDINGS):
+            return
+        try:
+            held: Callable[[], Any] = weakref.ref(holder)
+        except TypeError:  # None; or a job of gevent's thread pool, whose result is not at hand
+            held = functools.partial(_constant, None if holder is None else True)
+        origin = _by_script(holder), hasattr(holder, "_log_traceback"), lacked_setup()
+        self._pending.append(_Failure(error, error.__traceback__, held, time.monotonic(), second_of_loss(), *origin))
+        if len(self._pending) > _MAX_PENDING:
+            self._hub.loop.run_callback_threadsafe(self._trim)
+
+    def count_abandoned(self) -> None:
+        """Count the exceptions that nobody can fetch any more. Call it once a second."""
+        for _ in range(len(self._pending)):
+            if not self._pending:  # counting may yield to another caller
+                break
+            failure = self._pending.popleft()
+            is_held = failure.holder() is not None
+            if failure.is_handled:
+                place, delay_s = failure.place, time.monotonic() - failure.at_s
+                self._fetched_after_s[place] = max(delay_s, self._fetched_after_s.get(place, 0.0))
+            elif is_held:
+                self._pending.append(failure)
+            else:
+                _count(failure)
+
+    def forgive_recent(self) -> None:
+        """When the users are told to stop: drop the exceptions that they were about to fetch, like earlier ones."""
+        self.count_abandoned()
+        now_s = time.monotonic()
+        for failure in self._pending.copy():
+            delay_s = self._fetched_after_s.get(failure.place)
+            if delay_s is not None and now_s - failure.at_s <= delay_s + _SLACK_S:
+                vars(failure.error)["is_seen"] = True
+
+    def count_all(self) -> None:
+        """At the end of a test: count every exception that has not been fetched."""
+        self._trim(0)
+        self._fetched_after_s.clear()
+
+    def count_asserts(self) -> None:
+        """After the load: count the failed asserts that have not been fetched. Other errors no longer concern it."""
+        for failure in self._pending.copy():
+            if isinstance(failure.error, AssertionError) and not failure.is_handled:
+                _count(failure)
+
+    def take_since(self, since_s: float) -> BaseException | None:
+        """Fetch the script's exceptions since a monotonic time, and return one of them, preferably a failed assert."""
+        errors = [
+            one.error
+            for one in self._pending.copy()
+            if one.at_s >= since_s
+            and not one.is_handled
+            and (one.is_spawned_by_script or any(is_users(frame) for frame, _ in traceback.walk_tb(one.tb)))
+        ]
+        for error in errors:
+            vars(error)["is_seen"] = True
+        return min(errors, key=lambda error: not isinstance(error, AssertionError), default=None)
+
+    def _trim(self, kept: int = _MAX_PENDING) -> None:
+        while len(self._pending) > kept:
+            failure = self._pending.popleft()
+            if not failure.is_handled:
+                _count(failure)
+
+
+def _constant(value: Any) -> Any:
+    return value
+
+
+def _package(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _by_script(greenlet: Any) -> bool:
+    """Whether the script started this greenlet, as in `pool.spawn(self.client.get, url)`."""
+    frame = getattr(greenlet, "spawning_stack", None)
+    while frame is not None and "/gevent/" in frame.f_code.co_filename:
+        frame = frame.f_back
+    return frame is not None and is_users(frame)
+
+
+def _count(failure: _Failure) -> None:
+    error, tb = failure.error, failure.tb
+    vars(error)["is_seen"] = True
+    while tb is not None and tb.tb_next is not None and _package(tb.tb_frame) in _RUNNERS:
+        if tb.tb_frame.f_globals.get("__name__") in _SERVERS:
+            return
+        tb = tb.tb_next
+    is_scripts = any(is_users(frame) for frame, _ in traceback.walk_tb(tb))
+    is_internal = tb is not None and (is_ours(tb.tb_frame) or is_locusts(tb.tb_frame))
+    place, loss_s = place_of(error, tb, lacks_setup=is_scripts and failure.lacks_setup), failure.loss_s
+    if not is_scripts:
+        place = place._replace(is_check=False)  # a library's assert is not a check of the server
+        if isinstance(error, OSError | EOFError):  # a client's own thread has lost its connection
+            loss_s = int(failure.at_s)
+    if record_unreported(error):  # it left the `with` block of a failed request
+        loss_s = int(failure.at_s)
+
+    def note(evidence: Evidence) -> None:
+        if is_internal and not (is_scripts or failure.is_spawned_by_script):
+            observe_internal_error(evidence, error, tb)
+        else:
+            evidence.add_raised(place, str(error), loss_s)
+
+    listener_errors.record(note)
+
+
+_Add = Callable[..., None]
+
+
+def _watch_greenlets(add: _Add, on_exit: Callable[[SystemExit], bool]) -> None:
+    """The hub hears of greenlets, its callbacks and timers, and the jobs of its thread pool."""
+    handle_error = Hub.handle_error
+
+    @functools.wraps(handle_error)
+    def handle(hub: Any, context: Any, kind: Any, error: Any, tb: Any) -> None:
+        is_exit = isinstance(error, SystemExit) and any(is_users(frame) for frame, _ in traceback.walk_tb(tb))
+        if is_exit and on_exit(error):
+            return
+        if not isinstance(error, hub.NOT_ERROR):
+            add(error, context if isinstance(context, gevent.Greenlet | tuple) else None)
+        handle_error(hub, context, kind, error, tb)
+
+    Hub.handle_error = handle
+
+
+def _watch_threads(add: _Add) -> None:
+    report_thread, report_unraisable = threading.excepthook, sys.unraisablehook
+
+    def on_thread(arguments: Any) -> None:
+        add(arguments.exc_value)
+        report_thread(arguments)
+
+    def on_unraisable(arguments: Any) -> None:
+        """For finalizers, and threads that `_thread` started. A library's finalizer says nothing about the test."""
+        if any(is_users(frame) or is_ours(frame) for frame, _ in traceback.walk_tb(arguments.exc_traceback)):
+            add(arguments.exc_value)
+        report_unraisable(arguments)
+
+    threading.excepthook, sys.unraisablehook = on_thread, on_unraisable
+
+
+def _watch_futures(add: _Add) -> None:
+    set_exception, exception = Future.set_exception, Future.exception
+
+    @functools.wraps(set_exception)
+    def setting(future: Future[Any], error: BaseException | None) -> None:
+        if error is not None and (error.__traceback__ or error.__cause__):  # raised, not just made to end a wait
+            add(error, future)
+        set_exception(future, error)
+
+    @functools.wraps(exception)
+    def asking(future: Future[Any], timeout: float | None = None) -> BaseException | None:
+        error, caller = exception(future, timeout), sys._getframe(1)
+        if error is not None and _package(caller) not in _RUNNERS and not is_ours(caller):
+            vars(error)["is_seen"] = True
+        return error
+
+    def logged(record: logging.LogRecord) -> bool:
+        add(record.exc_info[1] if record.exc_info else None, None)
+        return True
+
+    logging.getLogger("concurrent.futures").addFilter(logged)  # it only logs what a future's callback raises
+    Future.set_exception, Future.exception = setting, asking  # type: ignore[method-assign,assignment]
+
+
+def _watch_asyncio(add: _Add) -> None:
+    """asyncio reports a task's exception only when the task is collected, which may be never."""
+    import asyncio  # a plain load test need not wait for this import
+
+    loops: Any = asyncio.BaseEventLoop
+    create_task, report = loops.create_task, loops.default_exception_handler
+
+    def on_done(task: Any) -> None:
+        if task._log_traceback:  # `exception()` would count as fetching it
+            add(task._exception, task)
+
+    @functools.wraps(create_task)
+    def creating(loop: Any, *arguments: Any, **named: Any) -> Any:
+        task = create_task(loop, *arguments, **named)
+        task.add_done_callback(on_done)
+        return task
+
+    @functools.wraps(report)
+    def reporting(loop: Any, context: dict[str, Any]) -> None:
+        add(context.get("exception"))
+        report(loop, context)
+
+    loops.create_task, loops.default_exception_handler = creating, reporting
+
+
+background_errors: Final = BackgroundErrors()

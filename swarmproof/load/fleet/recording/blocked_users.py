@@ -1,0 +1,142 @@
+"""Finds users that were blocked in a third-party client when they were stopped.
+
+Most clients report a request when it ends, so a server that never answers leaves no sample. Once a second each user is
+inspected. It is blocked while it stays in one call of a task, reports no request and does not sleep on purpose.
+The same pass counts the users that started, ended or sleep.
+"""
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final
+
+import gevent
+
+from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users
+from swarmproof.load.locust_adapter.frames import calls_tasks
+from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
+from swarmproof.load.locust_adapter.users import WAITING, state_of
+from swarmproof.records.measurements.evidence import (
+    _USERS_ASLEEP,
+    _USERS_ENDED,
+    _USERS_QUIET,
+    _USERS_STARTED,
+    BLOCKED_AFTER_S,
+)
+from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.tracking.stream_life import open_streams
+
+#: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
+THINKING_FROM_S: Final = 1.0
+
+
+def note_activity(now_ns: int) -> None:
+    """Note that the current greenlet has reported a request, so that its user does not count as blocked."""
+    for greenlet in lineage(gevent.getcurrent()):
+        greenlet.reported_ns = now_ns
+
+
+@dataclass(slots=True)
+class _Wait:
+    task: FrameType
+    place: str
+    since_ns: int
+    seen_ns: int
+
+
+class BlockedUsers:
+    """Watches the users of one process during one test, and adds the blocked ones to the run's evidence."""
+
+    def __init__(self, runner: Any) -> None:
+        self._runner = runner
+        self._waits: dict[Any, _Wait] = {}
+        self._users = 0
+        #: When this process was last seen to have a user.
+        self.users_seen_ns = time.monotonic_ns()
+
+    def inspect(self) -> Iterator[None]:
+        """Check where each user is waiting. Yields after each user (see `time_slices`)."""
+        for greenlet in [greenlet for greenlet in self._waits if greenlet.dead]:
+            self._record(greenlet)
+        for waiting in waiting_greenlets():  # these requests are recorded by name, even if a task spawned them
+            for greenlet in lineage(waiting):
+                self._waits.pop(greenlet, None)
+            yield
+        for stream in open_streams():  # a user that receives data is not blocked
+            for greenlet in lineage(reader) if (reader := stream.reader()) is not None else ():
+                greenlet.reported_ns = max(getattr(greenlet, "reported_ns", 0), stream.last_ns)
+            yield
+        stayed = 0
+        for greenlet in list(self._runner.user_greenlets):
+            if not greenlet.dead and greenlet.args:
+                self._inspect(greenlet, greenlet.args[0])
+                stayed += 1
+                if not getattr(greenlet, "is_counted", False):
+                    greenlet.is_counted, self._users = True, self._users + 1
+                    recorder.evidence.count_activity(_USERS_STARTED, 1)
+            yield
+        recorder.evidence.count_activity(_USERS_ENDED, self._users - stayed)
+        self._users = stayed
+
+    def finish(self) -> None:
+        """Record the users that were still blocked. Call it after they have been stopped."""
+        for greenlet in list(self._waits):
+            self._record(greenlet)
+
+    def _inspect(self, greenlet: Any, user: Any) -> None:
+        now_ns = self.users_seen_ns = time.monotonic_ns()
+        wait = self._waits.pop(greenlet, None)
+        # Our own clients fire no event for a success; their pace knows when the last request ended.
+        ready_ns = getattr(getattr(user, "pace", None), "ready_ns", 0)
+        reported_ns = max(getattr(greenlet, "reported_ns", 0), ready_ns)
+        # Only with those and Locust's HTTP clients is it known that nothing was sent.
+        sent_ns = max(ready_ns, last_request_ns(user))
+        is_waiting = state_of(user) == WAITING
+        before, greenlet.activity_ns = getattr(greenlet, "activity_ns", None), max(reported_ns, sent_ns)
+        if greenlet.activity_ns == before:
+            recorder.evidence.count_activity(_USERS_QUIET, 1)
+            if sent_ns and (is_waiting or _sleeps(greenlet.gr_frame)):
+                recorder.evidence.count_activity(_USERS_ASLEEP, 1)
+        if is_waiting or not (frames := _untracked_call(greenlet.gr_frame)):
+            return
+        if wait is None or wait.task is not frames[-1] or reported_ns > wait.since_ns:
+            frame = next(filter(is_users, frames), frames[-1])
+            place = f"{frames[-1].f_code.co_qualname} ({Path(frame.f_code.co_filename).name}:{frame.f_lineno})"
+            wait = _Wait(frames[-1], place, now_ns, now_ns)
+        wait.seen_ns = now_ns
+        self._waits[greenlet] = wait
+
+    def _record(self, greenlet: Any) -> None:
+        wait = self._waits.pop(greenlet)
+        waited_s = (wait.seen_ns - wait.since_ns) / 1e9
+        if waited_s >= BLOCKED_AFTER_S and getattr(greenlet, "reported_ns", 0) <= wait.since_ns:
+            recorder.evidence.add_blocked(wait.place, 1, waited_s)
+
+
+def _untracked_call(frame: FrameType | None) -> list[FrameType]:
+    """The frames from a wait up to its task; [] for think time, and for clients that record their own waits."""
+    frames: list[FrameType] = []
+    while frame is not None and not calls_tasks(frame):
+        if is_ours(frame) or _thinks(frame):
+            return []
+        frames.append(frame)
+        frame = frame.f_back
+    return frames
+
+
+def _sleeps(frame: FrameType | None) -> bool:
+    """Whether the innermost call of the script is a sleep of any length."""
+    while frame is not None and not is_users(frame):
+        if _thinks(frame, least_s=0):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _thinks(frame: FrameType, least_s: float = THINKING_FROM_S) -> bool:
+    if frame.f_code is not gevent.sleep.__code__ or frame.f_back is None:
+        return False
+    return is_users(frame.f_back) and bool(frame.f_locals["seconds"] >= least_s)

@@ -1,0 +1,192 @@
+"""The load generator's health: CPU use, event loop lag, and how long replies wait in the kernel.
+
+An overloaded generator adds its own delay to every latency. Lag is how late a probe wakes; timers alone add up to 1 ms.
+"""
+
+import os
+import time
+from collections.abc import Callable
+from typing import Any
+
+import gevent
+from gevent.pool import Group
+
+from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE
+from swarmproof.load.fleet.recording.throttling import throttled_s
+from swarmproof.load.fleet.startup.jobs import POD_VARIABLE
+from swarmproof.records.clock import read_clock, shift_ns
+from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, merge
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run.load_info import LoadInfo
+
+PROBE_EVERY_S = 0.05
+
+#: A process that uses more than this share of one core can no longer send requests on time.
+CPU_SHARE_LIMIT = 0.9
+
+#: A second counts as lagged if the probe woke later than this, which timers and ordinary work do not explain.
+LAGGED_S = 0.05
+
+#: At most this many lagged seconds, the earliest ones, are listed in run.json.
+LAGGED_KEPT = 3_600
+
+
+class HealthProbe:
+    """Measures one process's event loop lag and CPU use between `start` and `stop`.
+
+    `idle_cpu_ns()` returns the CPU time spent on idle polling (`--busy-poll`), which is not counted as use.
+    """
+
+    def __init__(self, idle_cpu_ns: Callable[[], int] = lambda: 0) -> None:
+        self._idle_cpu_ns = idle_cpu_ns
+        self._lateness = GrowingHistogram()
+        self._lagged: set[int] = set()
+        self._background = Group()
+        self._cpu_s = self._wall_s = self._throttled_s = 0.0
+        # In any other container, the limit may be that of the server too.
+        self._read_throttled_s: Callable[[], float] = throttled_s if POD_VARIABLE in os.environ else float
+
+    def start(self) -> None:
+        self.stop()
+        self._lateness = GrowingHistogram()
+        self._lagged = set()
+        recorder.take_unread()
+        self._cpu_s, self._wall_s = self._busy_s(), time.monotonic()
+        self._throttled_s = self._read_throttled_s()
+        self._background.spawn(self._probe)
+
+    def stop(self) -> None:
+        self._background.kill()
+
+    def _probe(self) -> None:
+        period_ns = int(PROBE_EVERY_S * NS_PER_S)
+        due_ns = time.monotonic_ns()
+        while True:
+            due_ns += period_ns
+            gevent.sleep(max(0.0, (due_ns - time.monotonic_ns()) / NS_PER_S))
+            late_ns = time.monotonic_ns() - due_ns
+            self._lateness.add(late_ns // NS_PER_US)
+            if late_ns > LAGGED_S * NS_PER_S:
+                self._lagged.update(range(due_ns // NS_PER_S, (due_ns + late_ns) // NS_PER_S + 1))
+            if late_ns > period_ns:  # also record the wake-ups that were skipped, each with its own delay
+                missed = late_ns // period_ns
+                for turn in range(1, missed + 1):
+                    self._lateness.add((late_ns - turn * period_ns) // NS_PER_US)
+                due_ns += missed * period_ns
+
+    def _busy_s(self) -> float:
+        return time.process_time() - self._idle_cpu_ns() / NS_PER_S
+
+    def take(self) -> dict[str, Any]:
+        """Return and reset the measurements since the last call, as plain data for `Health.add`.
+
+        `lag` and `unread` are packed histograms, in microseconds, of event loop lag and of how long replies waited in
+        the kernel. `cpu_share` is the share of one core used over `period_s`. `lagged` lists monotonic seconds.
+        `throttled_s` is how long its pod's CPU limit stopped it.
+        """
+        cpu_s, wall_s = self._busy_s(), time.monotonic()
+        period_s = max(1e-9, wall_s - self._wall_s)
+        share = (cpu_s - self._cpu_s) / period_s
+        self._cpu_s, self._wall_s = cpu_s, wall_s
+        throttled_before_s, self._throttled_s = self._throttled_s, self._read_throttled_s()
+        lateness, self._lateness = self._lateness, GrowingHistogram()
+        lagged, self._lagged = sorted(self._lagged), set()
+        return {
+            "lag": lateness.pack(),
+            "unread": recorder.take_unread().pack(),
+            "cpu_share": share,
+            "period_s": period_s,
+            "lagged": lagged,
+            "throttled_s": min(period_s, self._throttled_s - throttled_before_s),
+            "clock": read_clock(),
+        }
+
+
+class Health:
+    """The combined measurements of all processes that generate a run's load."""
+
+    def __init__(self) -> None:
+        self.lagged: set[int] = set()  # seconds of our monotonic clock in which some process lagged
+        self._clock = read_clock()
+        self._lag: dict[str, Histogram] = {}
+        self._unread: dict[str, Histogram] = {}
+        self._cpu: dict[str, tuple[float, float]] = {}  # CPU seconds and elapsed seconds
+        self._throttled_s: dict[str, float] = {}
+
+    def add(self, process: str, taken: dict[str, Any]) -> None:
+        """Add a result of `HealthProbe.take`. Raises ValueError or KeyError if it is malformed."""
+        lag, unread = Histogram.unpack(taken["lag"]), Histogram.unpack(taken["unread"])
+        self._lag[process] = merge([self._lag.get(process, Histogram()), lag])
+        self._unread[process] = merge([self._unread.get(process, Histogram()), unread])
+        cpu_s, wall_s = self._cpu.get(process, (0.0, 0.0))
+        period_s = float(taken.get("period_s", 1.0))  # the last reports follow each other at once
+        self._cpu[process] = (cpu_s + float(taken["cpu_share"]) * period_s, wall_s + period_s)
+        self._throttled_s[process] = self._throttled_s.get(process, 0.0) + float(taken.get("throttled_s", 0.0))
+        if taken.get("lagged"):
+            shift_s = round(shift_ns(taken["clock"], self._clock) / NS_PER_S)
+            self.lagged.update(int(second) + shift_s for second in taken["lagged"])
+
+    def lag_p99_s(self) -> float:
+        """Return the p99 event loop lag of the worst process, in seconds."""
+        return _worst_p99_s(self._lag)
+
+    def lag_max_s(self) -> float:
+        return _worst_s(self._lag)
+
+    @property
+    def knows_unread(self) -> bool:
+        """Whether any process has kernel receive times, which the `unread` figures need."""
+        return any(histogram.total for histogram in self._unread.values())
+
+    def unread_p99_s(self) -> float:
+        """Return the p99 time that replies waited in the kernel, for the worst process, in seconds."""
+        return _worst_p99_s(self._unread)
+
+    def unread_max_s(self) -> float:
+        return _worst_s(self._unread)
+
+    def cpu_share(self) -> float:
+        """Return the busiest process's mean CPU use, as a share of one core."""
+        return max((cpu_s / wall_s for cpu_s, wall_s in self._cpu.values()), default=0.0)
+
+    def throttled_share(self) -> float:
+        """Return the largest share of its time for which a process was stopped by its pod's CPU limit."""
+        return max((self._throttled_s[process] / wall_s for process, (_, wall_s) in self._cpu.items()), default=0.0)
+
+    def facts(self) -> dict[str, Any]:
+        """Return the entries for run.json, from which the verdict assesses the generator."""
+        return LoadInfo(
+            hub_lag_p99_s=round(self.lag_p99_s(), 6),
+            hub_lag_max_s=round(self.lag_max_s(), 6),
+            unread_p99_s=round(self.unread_p99_s(), 6) if self.knows_unread else None,
+            unread_max_s=round(self.unread_max_s(), 6) if self.knows_unread else None,
+            generator_cpu_share=round(self.cpu_share(), 3),
+            generator_throttled_share=round(self.throttled_share(), 3) or None,
+            generator_advice=self.advice(),
+            lagged_seconds=sorted(self.lagged)[:LAGGED_KEPT],
+        ).to_json()
+
+    def advice(self) -> str:
+        """Return a warning if the generator was at its limit, otherwise ""."""
+        limits = []
+        if self.cpu_share() > CPU_SHARE_LIMIT:
+            limits.append(f"used {self.cpu_share():.0%} of a core")
+        if self.lag_p99_s() > MAX_HUB_LAG_S:
+            limits.append(f"had an event loop lag of {self.lag_p99_s() * 1000:.0f} ms (p99)")
+        if self.throttled_share() > MAX_THROTTLED_SHARE:
+            limits.append(f"was stopped by its pod's CPU limit for {self.throttled_share():.0%} of the time")
+        if not limits:
+            return ""
+        return (
+            f"the load generator is at its limit: a process {' and '.join(limits)}; "
+            "the measured latencies include its own delays, so spread the users over more workers or lower the load"
+        )
+
+
+def _worst_p99_s(of_processes: dict[str, Histogram]) -> float:
+    return max((histogram.percentile_us(99) for histogram in of_processes.values()), default=0.0) / 1e6
+
+
+def _worst_s(of_processes: dict[str, Histogram]) -> float:
+    return max((histogram.max_us for histogram in of_processes.values()), default=0) / 1e6

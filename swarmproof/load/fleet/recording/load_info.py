@@ -1,0 +1,75 @@
+"""Collects entries for the part `load` of run.json from Locust's options and the recorded latencies."""
+
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+from swarmproof.core.redaction import redact_data
+from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.load.own_options import own_option
+from swarmproof.records.measurements.evidence import _TASKS_STARTED, _TASKS_WITH_REQUEST, Evidence
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.load_info import LoadInfo, Unanswered, UserError, Waiting
+from swarmproof.records.run.versions import versions
+
+
+def scenario_of(options: Any) -> str:
+    """Return the name of the first locustfile, without its suffix."""
+    name = getattr(options, "locustfile", "") or "locust"
+    return Path(str(name).split(",", maxsplit=1)[0]).stem
+
+
+def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:
+    """Return the entries that are known when the load starts. `clock` is a reading of the clock of `start_ns`."""
+    options = environment.parsed_options
+    return LoadInfo(
+        locustfile=scenario_of(options),
+        users=options.num_users,
+        spawn_rate=options.spawn_rate,
+        host=redact_data(environment.host),
+        role=role,
+        start_ns=start_ns,
+        start_time=time.time(),
+        clock=(clock[0], clock[1]),
+        rate=rate,
+        versions=versions(),
+        arguments=without_secrets(sys.argv[1:]),
+        run_time_s=getattr(options, "run_time", None),
+    ).to_json()
+
+
+def kernel_times(options: Any, health: Health) -> dict[str, Any]:
+    """With `--receive-times kernel`, return the entry that says whether the kernel timestamped the replies."""
+    is_required = own_option(options, "receive_times", "") == "kernel"
+    return LoadInfo(kernel_times=health.knows_unread if is_required else None).to_json()
+
+
+def evidence_of(store: LatencyStore) -> dict[str, Any]:
+    """Return the entries on the locustfile's exceptions, idle users, exhausted resources and unanswered requests."""
+    waits = {name: Waiting(count=count, longest_s=us / 1e6) for name, (count, us) in store.unanswered().items()}
+    started, with_request = (store.evidence.activity[key].total() for key in (_TASKS_STARTED, _TASKS_WITH_REQUEST))
+    return LoadInfo(
+        tasks_without_request=started - with_request if started else None,
+        user_errors=[UserError.from_json(one) for one in user_errors(store.evidence)],
+        idle_users=store.evidence.idle,
+        refused_by_this_machine=store.evidence.refused,
+        unanswered=Unanswered(
+            count=sum(one.count for one in waits.values()),
+            longest_s=max((one.longest_s for one in waits.values()), default=0.0),
+            operations=waits,
+        ),
+    ).to_json()
+
+
+def user_errors(evidence: Evidence) -> list[dict[str, Any]]:
+    """Return the exceptions that the locustfile raised, the most frequent first."""
+    return [
+        UserError(**place._asdict(), message=raised.message, count=raised.count).to_json()
+        for place, raised in sorted(evidence.raised.items(), key=lambda item: -item[1].count)
+    ]
+
+
+def without_secrets(arguments: list[str]) -> list[str]:
+    """Return a command line with the values of passwords, tokens and keys redacted."""
+    return list(redact_data(arguments))

@@ -1,0 +1,86 @@
+"""`--max-names`: applies the limit of `records.measurements.request_names` to each test and a master's statistics."""
+
+import argparse
+import logging
+from typing import Any
+
+from locust.runners import MasterRunner, WorkerRunner
+from locust.stats import StatsError
+
+from swarmproof.judge.checks.performance.limit_names import bare_name
+from swarmproof.load.fleet.load_control.abort_thresholds import valid_limits
+from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.own_options import own_option
+from swarmproof.records.measurements.request_names import ADVICE, FLEET_FACTOR, MAX_NAMES, OTHER_NAMES, RequestNames
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run.run_info import read_run_info
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+def add_options(parser: Any) -> None:
+    parser.add_argument_group("swarmproof limits").add_argument(
+        "--max-names",
+        default=MAX_NAMES,
+        type=_positive,
+        metavar="N",
+        help=f"maximum distinct request names; further ones share one row (default: {MAX_NAMES})",
+        env_var="SWARMPROOF_MAX_NAMES",
+    )
+
+
+def _positive(text: str) -> int:
+    if not text.isdecimal() or not 0 < int(text) <= 1_000_000:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a whole number from 1 to 1000000")
+    return int(text)
+
+
+class NameLimit:
+    """Limits the request names of each test, except those that a threshold mentions.
+
+    Create it after the run extension has added its listeners, so that run.json has the thresholds when a test starts.
+    """
+
+    def __init__(self, environment: Any) -> None:
+        self._environment = environment
+        self._of_fleet = RequestNames()
+        environment.events.test_start.add_listener(self._on_test_start)
+        prepend_listener(environment.events.worker_report, self._on_worker_report)  # before Locust adds it up
+
+    def _on_test_start(self, **_: Any) -> None:
+        runner, options = self._environment.runner, self._environment.parsed_options
+        if not isinstance(runner, WorkerRunner):  # workers get it with the other options
+            run = self._environment.swarmproof.run
+            limits = valid_limits(read_run_info(run).to_json()) if run else ()
+            options.run_protected_names = [bare_name(one.operation) for one in limits if one.operation]
+        limit, protected = int(own_option(options, "max_names", MAX_NAMES)), getattr(options, "run_protected_names", ())
+        if isinstance(runner, MasterRunner):
+            self._of_fleet = RequestNames(FLEET_FACTOR * limit, protected, _warn)
+        recorder.names = RequestNames(limit, protected, _warn)
+
+    def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
+        if not self._environment.swarmproof.is_recording:
+            return
+        for entry in data.get("stats", ()):
+            entry["method"], entry["name"] = self._of_fleet.row(entry["method"], entry["name"])
+        errors = data.get("errors", {})
+        for key, error in list(errors.items()):
+            method, name = self._of_fleet.row(error["method"], error["name"])
+            if (method, name) != (error["method"], error["name"]):
+                del errors[key]
+                text = renamed_error(error["error"], error["name"], name)
+                empty = error | {"method": method, "name": name, "error": text, "occurrences": 0}
+                folded = errors.setdefault(StatsError.create_key(method, name, text), empty)
+                folded["occurrences"] += error["occurrences"]
+
+
+def renamed_error(error: Any, name: Any, row_name: Any) -> Any:
+    """Replace `name` with `row_name` in an error's text. Otherwise each URL would get its own failure row."""
+    if name == row_name or "/" not in str(name):
+        return error
+    text = StatsError.parse_error(error)
+    return text.replace(str(name), row_name) if str(name) in text else error
+
+
+def _warn(operation: str) -> None:
+    logger.warning("too many request names at %r: further ones count as %s; %s", operation[:200], OTHER_NAMES, ADVICE)

@@ -1,0 +1,194 @@
+"""Records the requests of other clients in our histograms: `request` events and direct writes to Locust's stats."""
+
+import math
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from types import FrameType
+from typing import Any, Final
+
+from gevent import GreenletExit, get_hub, getcurrent
+from locust import FastHttpUser
+from locust.runners import MasterRunner
+
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
+from swarmproof.load.fleet.recording.blocked_users import note_activity
+from swarmproof.load.fleet.recording.name_limit import renamed_error
+from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
+from swarmproof.load.locust_adapter.http_clients.diversions import was_diverted
+from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
+from swarmproof.load.locust_adapter.statistics import intercept_logging
+from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
+from swarmproof.records.measurements.evidence import note_loss, shortage_in
+from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.recorder import Recorded, recorder
+from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
+from swarmproof.records.tracking.lineage import note_failure
+from swarmproof.records.tracking.stream_life import waiting_since_ns
+
+#: The error of a duration that was converted to float milliseconds and back.
+_ROUNDING_NS: Final = 1_000
+#: An event is fired when the reply arrives, or at the end of its `with` block. A `start_time` that puts the reply
+#: further back than this, or in the future, must come from another clock and is ignored.
+_MAX_EVENT_DELAY_NS: Final = 60_000_000_000
+#: Callers of Locust's statistics whose requests are recorded elsewhere, and how far up they are looked for: a plugin
+#: may have wrapped the method.
+_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray", "fail_afterwards"})
+_CALLERS_SEARCHED: Final = 4
+
+
+def note_ignored_http2(user_classes: Iterable[type]) -> None:
+    """Only swarmproof's FastHttpUser knows the attribute `http2`."""
+    for one in user_classes:
+        if issubclass(one, FastHttpUser) and getattr(one, "http2", False) is True:
+            text = f"{one.__name__} used HTTP/1.1, because Locust's FastHttpUser ignores http2; import swarmproof's"
+            recorder.evidence.observe(OTHER_PROTOCOL, one.__name__, text)
+
+
+class OthersRequests:
+    """A listener of Locust's `request` event that records the requests of clients other than swarmproof's."""
+
+    #: Our clients need not fire the event for this listener (`swarmproof.load.recording.requests`).
+    skips_recorded = True
+
+    def __call__(
+        self,
+        request_type: Any = "",
+        name: Any = "",
+        response_time: Any = None,
+        exception: Any = None,
+        start_time: Any = None,
+        *,
+        response: Any = None,
+        url: Any = None,
+        **_: Any,
+    ) -> None:
+        if isinstance(start_time, Recorded):
+            return
+        took_ns = _ns(response_time, NS_PER_MS)
+        now_ns = time.monotonic_ns()
+        mark_reported()
+        handled = sys.exception()
+        is_stopped = isinstance(handled, GreenletExit)
+        in_on_stop = is_stopped and caught_by_locust(handled)
+        if not in_on_stop:
+            note_activity(now_ns)
+        if _was_recorded(f"{request_type} {name}", took_ns):
+            return
+        operation = recorder.names.operation(request_type, name)
+        recorder.evidence.heard.add(operation)
+        if is_stopped and not in_on_stop and took_ns is not None and response is None:
+            # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
+            since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
+            recorder.latency.cancelled(operation, since_ns - note_request(getcurrent(), since_ns), since_ns, now_ns)
+            recorder.latency.newest = None
+            return
+        note_loss(getcurrent(), now_ns if exception else None)
+        if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
+            recorder.evidence.refused[shortage] += 1
+        if not exception and response is not None and was_diverted(url or name, response):
+            recorder.evidence._count_diversion(operation)
+        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), FAILED if exception else OK)
+
+
+class LoggedRequests:
+    """Records direct calls of `stats.log_request` and `stats.log_error`, and limits the names of all calls.
+
+    A failed request is one call of each, in either order, so they are paired when the caller next yields.
+    """
+
+    def __init__(self, stats: Any) -> None:
+        self._requests: list[tuple[str, int | None, int, int]] = []
+        self._errors: Counter[str] = Counter()
+        self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
+        recorder.gatherers.add(self)
+
+    def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
+        method, name = recorder.names.row(method, name)
+        caller = _recording_caller(sys._getframe(1))
+        shown_ms = response_time
+        took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
+        if caller in ("", STATISTICS_LISTENER) and took_ns and (late_ns := lateness_ns(now_ns - took_ns)):
+            shown_ms = float(response_time) + late_ns / NS_PER_MS  # scripts and the web UI read Locust's table
+        self._log_request(method, name, shown_ms, content_length)
+        if not caller:
+            self._schedule()
+            late_ns = take_lateness_ns(getcurrent(), took_ns, now_ns)
+            self._requests.append((f"{method} {name}", took_ns, now_ns, late_ns))
+
+    def log_error(self, method: Any, name: Any, error: Any) -> None:
+        method, row_name = recorder.names.row(method, name)
+        self._log_error(method, row_name, renamed_error(error, name, row_name))
+        if not _recording_caller(sys._getframe(1)):
+            self._schedule()
+            self._errors[f"{method} {row_name}"] += 1
+            note_failure(getcurrent(), time.monotonic_ns())
+
+    def parts(self) -> Iterator[None]:
+        """Record the pending calls now. The recorder calls this before it flushes."""
+        self._record()
+        return iter(())
+
+    def _schedule(self) -> None:
+        note_activity(time.monotonic_ns())
+        if not self._requests and not self._errors:
+            get_hub().loop.run_callback(self._record)
+
+    def _record(self) -> None:
+        requests, errors, self._requests, self._errors = self._requests, self._errors, [], Counter()
+        unpaired = errors - Counter(operation for operation, *_ in requests)
+        requests += [(operation, None, time.monotonic_ns(), 0) for operation in unpaired.elements()]
+        for operation, took_ns, return_ns, late_ns in requests:
+            record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK, late_ns)
+            errors[operation] -= 1
+
+
+def _recording_caller(caller: FrameType | None) -> str:
+    """Return the function that records this call of Locust's statistics anyway; "" if it comes from a script."""
+    for _ in range(_CALLERS_SEARCHED):
+        if caller is None:
+            break
+        if caller.f_code.co_qualname in _RECORDING_CALLERS:
+            return caller.f_code.co_qualname
+        caller = caller.f_back
+    return ""
+
+
+def _was_recorded(operation: str, took_ns: int | None) -> bool:
+    """Whether the scenario has just recorded this same request itself, before it fired the event."""
+    newest, recorder.latency.newest = recorder.latency.newest, None
+    return newest is not None and newest[0] == operation and abs(newest[1] - (took_ns or 0)) <= _ROUNDING_NS
+
+
+def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
+    """Return when the reply arrived, on the monotonic clock. `start_time` is in seconds since the epoch."""
+    start_ns = _ns(start_time, NS_PER_S)
+    if start_ns is None or took_ns is None:
+        return now_ns
+    ago_ns = time.time_ns() - start_ns - took_ns
+    return now_ns - ago_ns if 0 <= ago_ns <= _MAX_EVENT_DELAY_NS else now_ns
+
+
+def _ns(value: Any, ns_per_unit: float) -> int | None:
+    """Convert a time to nanoseconds. Returns None unless it is a finite, nonnegative number."""
+    try:
+        is_time = math.isfinite(value) and value >= 0  # any number: numpy's, Decimal, Fraction
+    except (TypeError, ValueError, OverflowError):
+        return None
+    return int(float(value) * ns_per_unit) if is_time else None
+
+
+def _note_if_failed(exception: Any = None, **_: Any) -> None:
+    if exception:
+        note_failure(getcurrent(), time.monotonic_ns())
+
+
+def record_all_requests(environment: Any) -> None:
+    """Start recording the requests of other clients. A master has no users, and only notes failures for groups."""
+    if isinstance(environment.runner, MasterRunner):
+        environment.events.request.add_listener(_note_if_failed)
+    else:
+        environment.events.request.add_listener(OthersRequests())
+        LoggedRequests(environment.stats)
+        track_stock_clients(environment)

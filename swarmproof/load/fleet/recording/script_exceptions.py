@@ -1,0 +1,172 @@
+"""Counts the scenario's exceptions by location. A failed `assert` is a check of the server; others are script errors.
+
+Locust fires `user_error` for tasks and `on_start`, our clients for codecs and `check`, and this module for the rest.
+"""
+
+import functools
+import sysconfig
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from types import FrameType, TracebackType
+from typing import Any, Final
+
+from gevent import getcurrent
+from locust import TaskSet, User
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.own_options import own_option
+from swarmproof.records.measurements.evidence import Evidence, Place, loss_of
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run.load_kinds import INTERNAL_ERROR
+from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.workloads import SPECS
+from swarmproof.targets.stores.answering import _error_listeners
+
+#: An assert in one of these, called by our clients, is about the codec and not about the server.
+_OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
+
+_HOME: Final = Path(__file__).resolve().parents[4]
+_OURS: Final = tuple(f"{_HOME / name}/" for name in ("protocols", "records", "swarmproof", "users"))
+_WORKLOADS: Final = f"{_HOME / 'swarmproof' / 'workloads'}/"
+_NOT_THE_USERS: Final = (
+    *_OURS,
+    *(f"{sysconfig.get_path(name)}/" for name in ("stdlib", "platstdlib", "purelib", "platlib")),
+)
+
+
+def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = None, **_: Any) -> None:
+    """Count an exception from Locust's `user_error` event, unless Locust uses it for control flow."""
+    if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
+        return
+    vars(exception)["is_seen"] = True  # it may go on to end its greenlet
+    plugin, frames = _plugin_of_workload(user_instance), [frame for frame, _ in traceback.walk_tb(tb)]
+    if not plugin and _is_built_in_task(frames):
+        observe_internal_error(recorder.evidence, exception, tb)
+        return
+    message = ": ".join(filter(None, (plugin, str(exception))))
+    recorder.evidence.add_raised(
+        place_of(exception, tb, lacks_setup=lacked_setup(user_instance)), message, second_of_loss(user_instance)
+    )
+
+
+def _on_store_error(error: Exception) -> None:
+    """Count a failed `assert` or a misspelt name in a store method of the script. Other errors are the store's."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    is_misspelt = isinstance(error, NameError | AttributeError) and getattr(error, "obj", error) is not None
+    if (is_misspelt or isinstance(error, AssertionError)) and frames and is_users(frames[-1]):
+        on_user_error(exception=error, tb=error.__traceback__)
+
+
+def _is_built_in_task(frames: list[FrameType]) -> bool:
+    """Whether a built-in workload raised the exception itself, and not a store or script that it called."""
+    return bool(frames) and frames[-1].f_code.co_filename.startswith(_WORKLOADS) and not any(map(is_users, frames))
+
+
+def observe_internal_error(evidence: Evidence, error: BaseException, tb: TracebackType | None) -> None:
+    """Report an exception of swarmproof's or Locust's own code."""
+    place = place_of(error, tb)
+    text = f"swarmproof's load generator raised {place.exception} at {place.line}: {error}"
+    evidence.observe(INTERNAL_ERROR, place.line, text)
+
+
+def _plugin_of_workload(user_instance: Any) -> str:
+    """Return the plugin whose workload this user runs, as messages call it; or ""."""
+    user = getattr(user_instance, "user", user_instance)  # Locust passes the task set
+    if not isinstance(user, User) or getattr(user, "workload", None) is None:
+        return ""
+    return SPECS.plugin(str(own_option(user.environment.parsed_options, "workload")))
+
+
+def place_of(exception: BaseException, tb: TracebackType | None, *, lacks_setup: bool = False) -> Place:
+    """Return where in the scenario's code the exception was raised, and whether it is a failed check."""
+    steps = list(traceback.walk_tb(tb))
+    own = [index for index, (frame, _) in enumerate(steps) if is_users(frame)]
+    line = task = ""
+    in_codec = False
+    if steps:
+        frame, number = steps[own[-1] if own else -1]
+        line = f"{Path(frame.f_code.co_filename).name}:{number}"
+        task = steps[own[0] if own else 0][0].f_code.co_qualname
+        in_codec = any(
+            steps[index][0].f_code.co_name in _OF_CODECS and (not index or index - 1 not in own) for index in own
+        )
+    is_check = isinstance(exception, AssertionError) and not in_codec
+    return Place(is_check, type(exception).__name__, line, task, is_check and lacks_setup)
+
+
+def lacked_setup(user_instance: Any = None) -> bool:
+    """Whether this user, or the one whose greenlet started the current one, went on without its `on_start` requests."""
+    arguments = (argument for greenlet in lineage(getcurrent()) for argument in getattr(greenlet, "args", ()))
+    for owner in (user_instance, *arguments):
+        if isinstance(owner, User | TaskSet):
+            connector = getattr(getattr(owner, "client", None), "connector", None)
+            return getattr(getattr(connector, "start_requests", None), "were_missed", False) is True
+    return False
+
+
+def second_of_loss(user_instance: Any = None) -> int | None:
+    """Return the monotonic second of this user's last failed request, or None if one has succeeded since."""
+    lost_ns = loss_of(getcurrent())
+    pace = getattr(getattr(user_instance, "user", user_instance), "pace", None)
+    ready_ns = getattr(pace, "ready_ns", 0)  # our clients fire no event for a success, but note when it ended
+    if lost_ns is None or (isinstance(ready_ns, int) and ready_ns > lost_ns):
+        return None
+    return lost_ns // NS_PER_S
+
+
+def is_ours(frame: FrameType) -> bool:
+    """Whether the frame runs swarmproof's code."""
+    return frame.f_code.co_filename.startswith(_OURS)
+
+
+def is_users(frame: FrameType) -> bool:
+    """Whether the frame runs the scenario's code, and not that of swarmproof, Python or an installed library."""
+    return is_users_file(frame.f_code.co_filename)
+
+
+def is_users_file(name: str) -> bool:
+    """The same for the file name of a code object."""
+    return not name.startswith("<") and not name.startswith(_NOT_THE_USERS)
+
+
+def watch_user_code(environment: Any) -> None:
+    """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
+    environment.events.user_error.add_listener(on_user_error)
+    _error_listeners.append(_on_store_error)
+    seen: set[type] = set()
+    for user_class in environment.user_classes:
+        _report_errors(user_class, "__init__", environment)
+        _watch_stopping(user_class, environment, seen)
+
+
+def _watch_stopping(owner: type, environment: Any, seen: set[type]) -> None:
+    """Report exceptions in the `on_stop` of a user class and of its nested task sets."""
+    if owner in seen:
+        return
+    seen.add(owner)
+    if getattr(owner, "on_stop", None) not in (User.on_stop, TaskSet.on_stop):
+        _report_errors(owner, "on_stop", environment)
+    for task in getattr(owner, "tasks", None) or ():
+        if isinstance(task, type) and issubclass(task, TaskSet):
+            _watch_stopping(task, environment, seen)
+
+
+def _report_errors(owner: type, name: str, environment: Any) -> None:
+    """Fire `user_error` for exceptions in this method, as Locust does for tasks."""
+    method: Callable[..., Any] = getattr(owner, name)
+
+    @functools.wraps(method)
+    def reporting(self: Any, *arguments: Any, **named: Any) -> Any:
+        try:
+            return method(self, *arguments, **named)
+        except ENDINGS:
+            raise
+        except Exception as error:
+            if not getattr(error, "is_reported", False):  # by the same method of a base class
+                error.is_reported = True  # type: ignore[attr-defined]
+                environment.events.user_error.fire(user_instance=self, exception=error, tb=error.__traceback__)
+            raise
+
+    setattr(owner, name, reporting)

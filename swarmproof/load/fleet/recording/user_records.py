@@ -1,0 +1,86 @@
+"""Writes the records of the users in this process, and measures its health. A master has no users and skips this."""
+
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
+from swarmproof.load.fleet.recording.destinations import Destinations
+from swarmproof.load.fleet.recording.generator_health import HealthProbe
+from swarmproof.load.fleet.recording.littles_law import LittlesLaw, lanes_of
+from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.own_options import own_option
+from swarmproof.records.measurements.latency import Delta
+from swarmproof.records.recorder import recorder
+
+#: Receives each delta that was written: a local runner adds it to its totals, a worker queues it for the master.
+Sink = Callable[[Delta], None]
+
+
+class Loading:
+    """Records the users of one process, one test after another.
+
+    For each test, call `start`, then `tick` once a second, `stopping`, a last `tick`, and `stop`.
+    """
+
+    def __init__(self, environment: Any, add: Sink) -> None:
+        self._environment = environment
+        self._add = add
+        self.busy_poll = BusyPoll(environment)
+        self.probe = HealthProbe(self.busy_poll.idle_ns)
+        self.little = LittlesLaw()
+        self._written: list[Delta] = []  # in the files, but not yet passed to `add`
+        self._stopping_ns = 0
+        self._destinations = Destinations()
+
+    def start(self, directory: Path, process: str) -> None:
+        """Start recording into the run directory `directory`, in files named after `process`."""
+        self._stopping_ns = 0
+        recorder.start(directory, process)
+        if own_option(self._environment.parsed_options, "busy_poll", False):
+            self.busy_poll.start()
+        if is_planned(self._environment.parsed_options):
+            self._destinations.start()
+        self.probe.start()
+        self.little.start()
+
+    def stopping(self, now_ns: int) -> None:
+        """Note when the users were told to stop. Waiting after the stop timeout is not the server's latency."""
+        self._stopping_ns = now_ns
+        self._destinations.stop()
+        recorder.latency.stopped_ns = now_ns + int((self._environment.stop_timeout or 0.0) * 1e9)
+
+    def tick(self) -> Iterator[None]:
+        """Write the new records and pass them to the sink, in parts (see `time_slices`).
+
+        If the iterator is abandoned, the next call does the remaining work.
+        """
+        yield from recorder.gathering()
+        yield from recorder.metrics.parts()
+        yield
+        self._destinations.report(recorder.evidence)
+        self._written.append(recorder.flush())
+        yield
+        self._add_up()
+        yield
+        users = 0 if self._stopping_ns else self._environment.runner.user_count
+        lanes = lanes_of(self._environment, users)
+        self.little.look(users, lanes, recorder.think_ns, self._stopping_ns or time.monotonic_ns())
+
+    def flush(self) -> None:
+        """Write the records so far and pass them to the sink, without yielding."""
+        if recorder.run:
+            self._written.append(recorder.flush())
+            self._add_up()
+
+    def stop(self) -> None:
+        self._destinations.stop()
+        self.probe.stop()
+        recorder.stop()
+
+    def _add_up(self) -> None:
+        written, self._written = self._written, []
+        for delta in written:
+            self.little.gather(delta)
+            self._add(delta)

@@ -1,0 +1,36 @@
+"""Refuses options that would have no effect on this test, such as a mistyped tag. A plain load test only warns."""
+
+import logging
+from collections.abc import Iterator
+from importlib import import_module
+from typing import Any
+
+from swarmproof.load.fleet.conclusion.claims import needs_verdict
+from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.fleet.startup.settings import ERROR_PREFIX
+from swarmproof.load.locust_adapter.tags import unknown_tags
+from swarmproof.load.own_options import own_option
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+def refuse_idle_options(environment: Any, **_: Any) -> None:
+    """A listener of `init`. It must be the last one, because the locustfile's may add tasks or set options."""
+    parsed = environment.parsed_options
+    if parsed is None or getattr(parsed, "worker", False) or not hasattr(environment, "swarmproof"):
+        return
+    for sentence in idle_options(environment):
+        if is_planned(parsed) or needs_verdict(environment):
+            raise SystemExit(f"{ERROR_PREFIX}{sentence}")
+        logger.warning("%s", sentence)
+
+
+def idle_options(environment: Any) -> Iterator[str]:
+    """Yield one sentence for each option that was given and cannot have an effect."""
+    parsed = environment.parsed_options
+    for flag, given in (("--tags", parsed.tags), ("--exclude-tags", parsed.exclude_tags)):
+        yield from (f"{flag}: {sentence}" for sentence in unknown_tags(environment, given or ()))
+    if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
+        yield "--metrics-host has no effect without --metrics-port"
+    if parsed.headless:  # the start form can still change the host and the options
+        yield from import_module("swarmproof.load.options")._without_effect(environment)  # `load` is built on `fleet`

@@ -1,0 +1,64 @@
+"""How Locust is launched, beyond what a plan says: workers that the user starts, and a typed `locust` command."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from swarmproof.load.own_options import is_planned as is_planned  # noqa: PLC0414  (a released name)
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
+from swarmproof.targets.runtime.sockets.ports import is_free
+
+#: Locust's own default, so that `locust --worker` needs no port.
+MASTER_PORT: Final = 5557
+EVERY_INTERFACE: Final = ("*", "", "0.0.0.0", "::")
+
+
+@dataclass(frozen=True)
+class Launch:
+    """The defaults are those of `swarmproof run`: every process is the supervisor's, and listens on loopback."""
+
+    #: Workers that the user starts, in addition to those of the plan.
+    expect_workers: int = 0
+    master_bind_host: str = LOOPBACK
+    master_bind_port: int | None = None
+    web_host: str = LOOPBACK
+    web_port: int | None = None
+    #: The arguments of the `locust` command that started the main job; None for `swarmproof run`.
+    arguments: Sequence[str] | None = None
+    #: From the command line of `swarmproof run`: user classes, and the options of Locust and of the locustfile.
+    classes: Sequence[str] = ()
+    passed: Sequence[str] = ()
+    stop_timeout_s: float = 0.0
+    #: Options whose values in Locust's settings have gone into the plan.
+    from_settings: Sequence[str] = ()
+    #: As in Locust, the load needs no run time: the script or Ctrl-C ends it.
+    may_be_endless: bool = False
+    #: Options of `swarmproof run` that were given without importing the locustfile to see whether it defines them too.
+    unchecked_flags: Sequence[str] = ()
+
+    @property
+    def is_main_job(self) -> bool:
+        return self.arguments is not None
+
+    @property
+    def master_port(self) -> int:
+        return self.master_bind_port or MASTER_PORT
+
+    def check(self, *, web: bool, workers: int) -> None:
+        """Refuse addresses that Locust could not listen on, before anything is started. Errors: TargetError."""
+        if self.expect_workers or (workers and self.master_bind_port):
+            _check_address("--master-bind", self.master_bind_host, self.master_port)
+        elif self.master_bind_host != LOOPBACK or self.master_bind_port:
+            needed = "--master" if self.is_main_job else "--expect-workers"
+            raise TargetError(f"--master-bind-host and --master-bind-port are for workers that you start; add {needed}")
+        if web and self.web_port:
+            _check_address("--web", self.web_host, self.web_port)
+
+
+def _check_address(option: str, host: str, port: int) -> None:
+    if not (0 < port < 1 << 16 and is_free(port, "" if host == "*" else host)):
+        raise TargetError(
+            f"cannot listen on {host}:{port}: it is in use, or not an address of this machine; "
+            f"choose another with {option}-host and {option}-port"
+        )

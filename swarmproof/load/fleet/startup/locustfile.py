@@ -1,0 +1,102 @@
+"""Applies a plan's hosts and run time to a user's locustfile, and rejects what it cannot run before any load."""
+
+import contextlib
+import re
+from collections.abc import Callable
+from typing import Any, Final
+
+import gevent
+from locust import events
+from locust.runners import WorkerRunner
+
+from swarmproof.load.fleet.startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
+from swarmproof.load.fleet.startup.jobs import PlanContext
+from swarmproof.load.fleet.startup.script_output import _announce_host
+from swarmproof.records.run.load_kinds import EARLY_END
+from swarmproof.records.run.observations import Observation, append_observation
+
+#: A shape may sleep in `tick`, which must not prolong the load.
+_LAST_TICK_WITHIN_S: Final = 0.1
+
+
+def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> None:
+    """Call `apply_plan` at Locust's `init` event, and pass the resulting hosts on to the workers."""
+
+    @events.init.add_listener  # type: ignore[untyped-decorator]
+    def on_init(environment: Any, **_: Any) -> None:
+        apply_plan(environment, context, refuse, _announce_host)
+        # Workers that the user starts get them with the other options.
+        environment.parsed_options.run_hosts = {user.__name__: user.host for user in environment.user_classes}
+        environment.parsed_options.run_ports = separate_ports(environment)
+
+
+def apply_plan(
+    environment: Any,
+    context: PlanContext,
+    refuse: Callable[[str], None],
+    say: Callable[[str], None] = lambda line: None,
+) -> None:
+    """Set the hosts of this process's user classes, and `say` what changed; `refuse` what cannot run."""
+    worker = isinstance(environment.runner, WorkerRunner)
+    environment._is_host_fixed = context.is_host_fixed  # for the web UI
+    if (
+        context.is_host_fixed
+        and context.addresses
+        and not worker
+        and environment.host not in (None, "", *context.addresses)
+    ):
+        refuse("Locust's own settings name a host, which may not lead to the target; set it in [load] or with --host")
+    try:
+        point_at_targets(environment, context.addresses, context.links, (lambda line: None) if worker else say)
+    except UnknownPort as error:
+        refuse(str(error))
+    without = (
+        [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks_host(one)]
+    )
+    if without and environment.web_ui is None:
+        refuse(f"no host for {' and '.join(without)}: set one with --host, in [load] or in the class")
+    for host in {environment.host or one.host for one in environment.user_classes if is_http(one)}:
+        if host and "://" not in host:
+            refuse(f"the host {host} has no scheme: write http://{host}")
+        elif host and re.match(r"https?://([\w.]+:\d+,)+[\w.]+:\d+(/|$)", host):
+            refuse(
+                f'an HTTP user takes one address, not {host}; in [load] set host = "http://{{NAME.host}}:{{NAME.port}}"'
+            )
+    if not (worker or context.has_end or environment.shape_class):
+        refuse("the locustfile has no load shape and no run time is set; set one, such as -t 60s")
+    if environment.shape_class and not worker and environment.web_ui is None and environment.parsed_options.run_time:
+        _end_in_time(environment)
+
+
+def _end_in_time(environment: Any) -> None:
+    """End a load shape when the run time is over. Locust itself ignores `-t` while a shape runs."""
+
+    run_time_s = environment.parsed_options.run_time
+
+    def end() -> None:
+        if not (greenlet := environment.runner.shape_greenlet):
+            return
+        extension, shape = environment.swarmproof, environment.shape_class
+        if extension.run and extension.timer.has_started and not _has_ended(shape):
+            text = (
+                f"the run time of {run_time_s:g} s ended the load before the shape {type(shape).__name__} had ended; "
+                "any later stages did not run"
+            )
+            append_observation(extension.run, Observation(EARLY_END, "", text))
+        greenlet.kill(block=False)  # Locust waits for it, and then ends the load
+
+    @environment.events.test_start.add_listener  # type: ignore[untyped-decorator]
+    def on_test_start(**_: Any) -> None:
+        environment.swarmproof.timer.after(run_time_s, end)
+
+
+def _has_ended(shape: Any) -> bool:
+    """Ask the shape once more: Locust asks only once a second, and it may end together with the run time."""
+    with contextlib.suppress(Exception), gevent.Timeout(_LAST_TICK_WITHIN_S, False):
+        return shape.tick() is None
+    return False
+
+
+def _lacks_host(user_class: Any) -> bool:
+    """Whether it needs a host and has none; a user that fires its events by hand may need none."""
+    return user_class.host is None and (is_http(user_class) or hasattr(user_class, "client_class"))

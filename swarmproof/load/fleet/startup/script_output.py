@@ -1,0 +1,116 @@
+"""Shows what a locustfile prints and logs, without Locust's own messages and tables.
+
+Both go to the log of the Locust process. That process marks the script's lines, and the supervisor follows the log.
+"""
+
+import contextlib
+import logging
+import os
+import sys
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from importlib import import_module
+from pathlib import Path
+from typing import Any, Final, TextIO
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.locust_adapter.startup import wrap_logging_setup
+
+MARK: Final = "script  "
+_HOST_MARK: Final = "host  "
+#: Per log and look. A script that prints for every request must not keep the supervisor busy.
+MAX_BYTES: Final = 128 * 1024
+
+
+class _MarkedStream:
+    """Writes whole lines, so that no other output comes between the mark and the text."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self._pending = ""
+
+    def write(self, text: str) -> int:
+        lines, newline, self._pending = (self._pending + text).rpartition("\n")
+        if newline:
+            self._stream.write("".join(f"{MARK}{line}\n" for line in redact(lines).split("\n")))
+            self._stream.flush()
+        if len(self._pending) > MAX_BYTES // 8:
+            self.end_line()
+        return len(text)
+
+    def writelines(self, lines: Iterable[str]) -> None:
+        self.write("".join(lines))
+
+    def end_line(self) -> None:
+        if self._pending:
+            self.write("\n")
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+
+@contextlib.contextmanager
+def marking_script_output() -> Iterator[None]:
+    """Around Locust's `main`. Standard output stays marked afterwards, for the script's `atexit` functions."""
+    locust_folder = import_module("locust").__path__[0] + os.sep
+    plain = sys.stderr
+    out, err = _MarkedStream(sys.stdout), _MarkedStream(sys.stderr)
+
+    def is_scripts(record: logging.LogRecord) -> bool:
+        return not (record.name.startswith("swarmproof.") or record.pathname.startswith(locust_folder))
+
+    def setup(setup_logging: Callable[..., None], *arguments: Any) -> None:
+        with contextlib.redirect_stderr(plain):
+            setup_logging(*arguments)
+        for console in [handler for handler in logging.root.handlers if handler.name == "console"]:
+            marked = logging.StreamHandler(err)
+            marked.setFormatter(console.formatter)
+            marked.addFilter(is_scripts)
+            console.addFilter(lambda record: not is_scripts(record))
+            logging.root.addHandler(marked)
+            logging.getLogger("locust").addHandler(marked)
+
+    wrap_logging_setup(setup)
+    sys.stdout, sys.stderr = out, err
+    try:
+        yield
+    finally:
+        out.end_line()
+        err.end_line()
+        sys.stderr = plain  # the supervisor reports a crash in one sentence
+
+
+def _announce_host(line: str) -> None:
+    """In a Locust process: have the supervisor print a line about a class's host."""
+    print(_HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
+
+
+class ScriptOutput:
+    """Follows the logs of the Locust processes."""
+
+    def __init__(self, logs: Sequence[Path], say: Callable[[str], None]) -> None:
+        self._offsets = dict.fromkeys(logs, 0)
+        self._say = say
+
+    def show_new(self) -> None:
+        for path in self._offsets:
+            if lines := self._read(path):
+                self._say("\n".join(lines))
+
+    def _read(self, path: Path) -> list[str]:
+        offset = self._offsets[path]
+        try:
+            with path.open("rb") as log:
+                start = log.seek(max(offset, log.seek(0, os.SEEK_END) - MAX_BYTES))
+                data = log.read(MAX_BYTES)
+        except OSError:
+            return []
+        data = data[: data.rfind(b"\n") + 1]
+        self._offsets[path] = start + len(data)
+        lines = [
+            line.rstrip("\r")
+            for line in data.decode("utf-8", "replace").split("\n")
+            if line.startswith((MARK, _HOST_MARK))
+        ]
+        if start > offset and lines:
+            lines.insert(0, f"{MARK}... {start - offset} bytes are not shown; see {path}")
+        return lines

@@ -1,0 +1,56 @@
+"""Finds the user's files that the import of a locustfile uses, for workers that have no copy of them."""
+
+import os
+import site
+import sys
+import sysconfig
+from functools import cache
+from pathlib import Path
+from typing import Any, Final
+
+#: More than a run could send.
+_MAX_OPENED: Final = 20_000
+
+
+@cache
+def _installed_folders() -> tuple[Path, ...]:
+    package = Path(__file__).parents[3]
+    libraries = (sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib"))
+    folders = (*map(Path, (*libraries, *site.getsitepackages(), site.getusersitepackages())), package)
+    # In a checkout, some parts of the package are links.
+    return tuple({one.resolve() for one in (*folders, *filter(Path.is_symlink, package.iterdir()))})
+
+
+def is_installed(file: Path) -> bool:
+    """Whether a file belongs to Python, an installed package or swarmproof, which a worker must have itself."""
+    return any(map(file.resolve().is_relative_to, _installed_folders()))
+
+
+class UsedFiles:
+    """Create it just before the locustfiles are imported."""
+
+    def __init__(self) -> None:
+        self._modules_before = set(sys.modules)
+        self._opened: set[str] = set()
+        sys.addaudithook(self._on_event)
+
+    def _on_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event != "open" or not isinstance(arguments[0], str | bytes | os.PathLike):
+            return
+        if arguments[2] & os.O_ACCMODE == os.O_RDONLY and len(self._opened) < _MAX_OPENED:
+            self._opened.add(os.path.abspath(os.fsdecode(arguments[0])))
+
+    def modules(self) -> dict[str, str]:
+        """The file of each of the user's modules, and the entry of the import path in which it was found."""
+        found = {}
+        for name in sys.modules.keys() - self._modules_before:
+            path = getattr(sys.modules[name], "__dict__", {}).get("__file__")
+            if isinstance(path, str) and os.path.isfile(path) and not is_installed(file := Path(os.path.abspath(path))):
+                depth = name.count(".") + (file.stem == "__init__")
+                found[str(file)] = str(file.parents[min(depth, len(file.parents) - 1)])
+        return found
+
+    def opened(self) -> list[str]:
+        """The other files that were read."""
+        paths = [path for path in self._opened.copy() if "__pycache__" not in path and ".egg-info" not in path]
+        return sorted(path for path in paths if not is_installed(Path(path)))

@@ -1,0 +1,273 @@
+"""The live page's routes, under Locust's base path and behind its login.
+
+`swarmproof.load.web_guard` has checked the origin and host of each request before it gets here.
+"""
+
+import functools
+import io
+import logging
+import time
+from collections.abc import Callable
+from importlib import resources
+from typing import Any, Final
+
+from flask import Blueprint, Response, has_request_context, jsonify, request
+from gevent.lock import BoundedSemaphore
+
+from swarmproof.load.fleet.monitoring.live_run import Live
+from swarmproof.load.fleet.monitoring.live_verdict import NO_RUN, standing
+from swarmproof.load.fleet.web import login
+from swarmproof.load.fleet.web.start_form import SwarmGate
+from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
+from swarmproof.load.fleet.web.view import view
+from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.records.periods import parse_duration_s
+from swarmproof.records.plain_text import write_csv
+from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.topics.services import fault_logs
+from swarmproof.targets.runtime.control import ControlError
+
+logger = logging.getLogger("swarmproof.fleet")
+
+#: No page of another site can set it without a preflight, and preflights do not carry our origin.
+OWN_HEADER: Final = "X-Swarmproof"
+
+ASSETS: Final = {
+    "page.css": "text/css",
+    "page.js": "text/javascript",
+    "page.link.js": "text/javascript",
+    "page.services.js": "text/javascript",
+}
+
+#: What the form offers; everything else of the catalogue is for `swarmproof fault`.
+KINDS: Final = ("kill", "pause", "partition", "rolling-restart", "signal", "term", "kill-child", "link", "disconnect")
+MAX_TARGET_CHARS: Final = 100
+
+#: Nothing from elsewhere, and no inline script: what a server answered may stand in the page as text only.
+_POLICY: Final = (
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'self'"
+)
+
+#: In Locust's page: beside the tabs where there is room, else where it hides little.
+_LINK: Final = (
+    "<style>#swarmproof-link{position:absolute;right:16px;top:70px;z-index:1200;padding:7px 14px;border-radius:20px;"
+    "background:#475569;color:#fff;font:500 15px/1.2 Roboto,Helvetica,Arial,sans-serif;text-decoration:none}"
+    "#swarmproof-link.good{background:#15803d}#swarmproof-link.bad{background:#b91c1c}"
+    "#swarmproof-link.doubtful{background:#a16207}"
+    "#swarmproof-link:focus-visible{outline:3px solid #1d4ed8;outline-offset:2px}"
+    "@media(max-width:1399px){#swarmproof-link{position:fixed;top:auto;bottom:8px;left:16px;right:auto}}</style>"
+    '<a href="./swarmproof" id="swarmproof-link">Live page</a>'
+    '<script src="./swarmproof/asset/page.link.js" defer></script>'
+)
+
+
+#: Two people who press at once: the second is told what the first did.
+_one_at_a_time = BoundedSemaphore()
+
+
+class BadRequest(Exception):
+    """What was asked cannot be done; one sentence, and the HTTP status."""
+
+    def __init__(self, sentence: str, status: int = 400) -> None:
+        super().__init__(sentence)
+        self.status = status
+
+
+def attach(environment: Any, live: Live) -> None:
+    """Add everything to the web UI of `environment`."""
+    web_ui = environment.web_ui
+    options = environment.parsed_options
+    base = (getattr(options, "web_base_path", "") or "").rstrip("/")
+    web_ui.template_args |= {
+        "extended_tabs": TABS,
+        "extended_tables": TABLES,
+        "extended_csv_files": [
+            {"href": "./swarmproof/percentiles.csv", "title": "Download percentiles CSV (microseconds, whole test)"},
+            {"href": "./swarmproof/report", "title": "Open the run report"},
+        ],
+    }
+    blueprint = _blueprint(web_ui.auth_required_if_enabled, live, base)
+    if web_ui.web_login:
+        login.install(web_ui, blueprint, base)
+    web_ui.app.register_blueprint(blueprint)
+
+    SwarmGate(environment, live).install()
+
+    def note_stop_button(**_: Any) -> None:
+        if has_request_context():  # the run time and thresholds stop a test from greenlets of their own
+            environment.swarmproof.stopped_by_hand = True
+
+    prepend_listener(environment.events.test_stopping, note_stop_button)  # before the extension looks for the cause
+
+    @web_ui.app.after_request  # type: ignore[untyped-decorator]
+    def extend(response: Response) -> Response:
+        if request.endpoint == "locust.request_stats" and response.is_json:
+            response.set_data(jsonify({**response.json, "extended_stats": extended_stats(live)}).get_data())  # type: ignore[dict-item]
+        elif request.endpoint == "locust.index" and response.status_code == 200:
+            response.set_data(response.get_data(as_text=True).replace("</body>", f"{_LINK}</body>"))
+        return response
+
+
+def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) -> Blueprint:
+    blueprint = Blueprint("swarmproof", __name__, url_prefix=base or None)
+
+    def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
+        def add(handler: Callable[..., Response]) -> None:
+            guarded = guarded_by_login(functools.partial(_respond, handler))
+            blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method])
+
+        return add
+
+    @route("/swarmproof")
+    def page() -> Response:
+        return _asset("page.html", "text/html")
+
+    @route("/swarmproof/asset/<name>")
+    def asset(name: str) -> Response:
+        if name not in ASSETS:
+            raise BadRequest("there is no such file", 404)
+        return _asset(name, ASSETS[name])
+
+    @route("/swarmproof/live")
+    def live_data() -> Response:
+        return _fresh(jsonify(view(live, time.monotonic_ns())))
+
+    @route("/swarmproof/logs/<int:fault_id>")
+    def logs(fault_id: int) -> Response:
+        fault = next((fault for fault in live.faults() if fault.id == fault_id), None)
+        if fault is None or live.run is None:
+            raise BadRequest("this test has no such fault", 404)
+        try:
+            return _fresh(jsonify({"logs": fault_logs(live.run, fault, live.start_ns)}))
+        except ValueError as error:
+            raise BadRequest(str(error), 500) from error
+
+    @route("/swarmproof/standing")
+    def standing_data() -> Response:
+        now = standing(live)
+        verdict = "" if now.verdict == NO_RUN else now.verdict
+        return _fresh(jsonify({"verdict": verdict, "final": now.is_final, "class": now.colour}))
+
+    @route("/swarmproof/report")
+    def report() -> Response:
+        path = live.run.file(REPORT_HTML) if live.run else None
+        if path is None or not path.exists():
+            raise BadRequest("there is no report yet: it is written after the run has been checked", 404)
+        # As a file it needs no icon; from a server a browser would ask for one that is not there.
+        page = path.read_bytes().replace(b"<head>", b'<head><link rel="icon" href="data:,">', 1)
+        return _fresh(Response(page, mimetype="text/html"))
+
+    @route("/swarmproof/percentiles.csv")
+    def percentiles() -> Response:
+        text = io.StringIO()
+        columns = COLUMNS[PERCENTILES]
+        write_csv(text, ([row.get(key) for key in columns] for row in (columns, *percentile_rows(live))))
+        response = Response(text.getvalue(), mimetype="text/csv")
+        response.headers["Content-Disposition"] = "attachment; filename=percentiles.csv"
+        return _fresh(response)
+
+    @route("/swarmproof/act", "POST")
+    def act() -> Response:
+        if OWN_HEADER not in request.headers:
+            raise BadRequest(f"only the live page may send this request (the header {OWN_HEADER} is missing)", 403)
+        body = request.get_json(silent=True)
+        if not isinstance(body, dict):
+            raise BadRequest("the request is not a JSON object")
+        return _fresh(jsonify({"said": carry_out(live, body)}))
+
+    return blueprint
+
+
+def _respond(handler: Callable[..., Response], **arguments: str) -> Response:
+    """Turn errors into responses before Locust's login guard, which would show them as its own, can catch them."""
+    try:
+        return handler(**arguments)
+    except BadRequest as error:
+        return _error_response(str(error), error.status)
+    except ControlError as error:
+        return _error_response(str(error), 409)
+    except Exception as error:
+        logger.exception("internal error in the page /swarmproof")
+        return _error_response(f"internal error ({type(error).__name__}); see the log", 500)
+
+
+def carry_out(live: Live, body: dict[str, Any]) -> str:
+    """One action of a person; what came of it, as a sentence. Errors: BadRequest, ControlError."""
+    if body.get("action") == "heal":
+        healed = live.command({"command": "heal"}).get("healed")
+        return f"healed: {', '.join(map(str, healed))}" if healed else "there was nothing to heal"
+    kind, target, heal_after = body.get("action"), body.get("target"), body.get("heal_after")
+    if kind not in KINDS:
+        raise BadRequest(f"unknown action {str(kind)[:MAX_TARGET_CHARS]!r}; choose from {', '.join((*KINDS, 'heal'))}")
+    if not live.is_loading:
+        raise BadRequest("no test is running: start one in Locust to inject faults", 409)
+    if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
+        raise BadRequest("name a target: leader, follower, a node, or a server by its name")
+    options = body.get("options", "")
+    if not isinstance(options, str) or len(options) > MAX_TARGET_CHARS or "@" in options:
+        raise BadRequest("write the options like signal=HUP, or latency=300ms from=app")
+    if heal_after is not None:
+        try:
+            parse_duration_s(str(heal_after))
+        except ValueError as error:
+            raise BadRequest(str(error)) from error
+    with _one_at_a_time:
+        _refuse_if_in_vain(live, kind, target, options)
+        target = f"{target} {options}".strip()
+        reply = live.command({"command": "fault", "kind": kind, "target": target, "heal_after": heal_after})
+    if not reply.get("took_effect"):
+        raise BadRequest(f"{kind} {target} did not take effect: {reply.get('problem') or reply.get('observed')}", 409)
+    return f"{kind} {reply.get('chosen')}: {reply.get('observed')}"
+
+
+def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None:
+    """A fault that was asked for and cannot be done would make the verdict unknown. Errors: BadRequest."""
+    status = live.status(fresh=True)
+    if status.reply is None:
+        return
+    # Not at the top: without a supervisor, these pages also work on systems that cannot import its modules.
+    from swarmproof.faults.catalogue import CATALOGUE
+    from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
+
+    is_between_nodes = kind == "partition" and "from" not in f"{target} {options}".replace("=", " ").split()
+    is_external = any(row.get("name") == target.strip() and row.get("kind") == "external" for row in status.nodes)
+    if is_between_nodes and not (is_external or status.reply.get("links")):
+        raise BadRequest(
+            "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
+        )
+    selector, cluster = split_target(target)
+    nodes = {row.get("name") for row in status.nodes if row.get("cluster") and cluster in (None, row["cluster"])}
+    for fault in status.active:
+        known = CATALOGUE.get(str(fault.get("kind")))
+        victims = str(fault.get("chosen")).split(", ")
+        # A cluster's roles may be out of date while one of its nodes is unresponsive.
+        in_doubt = selector in CLUSTER_SELECTORS and not nodes.isdisjoint(victims)
+        if known is not None and known.silences and (in_doubt or normal_target(target) in victims):
+            raise BadRequest(
+                f"{kind} {target} did not take effect: {fault['kind']} {fault['chosen']} is still active; "
+                "wait until it is healed, or heal it",
+                409,
+            )
+
+
+def _asset(name: str, kind: str) -> Response:
+    response = Response(resources.files("swarmproof.load.fleet.web").joinpath(name).read_bytes(), mimetype=kind)
+    response.headers["Content-Security-Policy"] = _POLICY
+    return _fresh(response)
+
+
+def _error_response(text: str, status: int) -> Response:
+    """A refusal: for the page as JSON, for a person who typed the address as a line of text."""
+    if request.path.endswith(("/live", "/act")):
+        response = jsonify({"error": text})
+    else:
+        response = Response(text + "\n", mimetype="text/plain")
+    response.status_code = status
+    return _fresh(response)
+
+
+def _fresh(response: Response) -> Response:
+    response.headers["Cache-Control"] = "no-store"
+    response.headers["X-Content-Type-Options"] = "nosniff"
+    return response

@@ -1,0 +1,161 @@
+"""Decides on each POST to `/swarm`: its fields take effect, or it is refused and nothing changes.
+
+Locust stores every field and reports success, whether or not anything reads the field again.
+
+field                                           during a test
+user_count, spawn_rate, profile                 takes effect
+an option of the locustfile                     takes effect, as in Locust
+host, run_time, the classes, our own options    refused if it differs
+any, under a load shape                         refused
+"""
+
+import contextlib
+import math
+import time
+from typing import Any, Final
+
+import gevent
+from flask import Response, g, has_request_context, jsonify, request
+from locust.util.timespan import parse_timespan
+from werkzeug.datastructures import ImmutableMultiDict
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.conclusion import thresholds
+from swarmproof.load.fleet.monitoring.live_run import Live
+from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.run_time import keep_web_timer
+from swarmproof.load.own_options import _is_own_name, own_name
+
+#: How long a request waits for the previous test's verdict. Clients and proxies often give up after 30 s.
+_WAIT_S: Final = 25.0
+_POLL_S: Final = 0.1
+_EDITABLE: Final = ("user_count", "spawn_rate", "profile")
+
+
+class SwarmGate:
+    """The hooks before and after Locust's handler of `/swarm`."""
+
+    def __init__(self, environment: Any, live: Live) -> None:
+        self._environment, self._live = environment, live
+        #: The fields with which tests were started. Some options are rewritten when a test begins.
+        self._posted: dict[str, str] = {}
+
+    def install(self) -> None:
+        web_ui = self._environment.web_ui
+        web_ui.app.before_request(self._before)
+        web_ui.app.after_request(self._after)
+        keep_web_timer(web_ui, lambda: has_request_context() and g.get("is_edit", False))
+
+    def _before(self) -> Response | None:
+        if request.endpoint != "locust.swarm":
+            return None
+        sentence = self._invalid_field() or self._wait_for_turn()
+        g.is_edit = self._live.is_loading
+        if sentence := sentence or (self._refuse_edit() if g.is_edit else self._refuse_start()):
+            return jsonify({"success": False, "message": sentence, "host": self._environment.host})
+        if g.is_edit:
+            self._drop_fixed_fields()
+        return None
+
+    def _after(self, response: Response) -> Response:
+        is_accepted = request.endpoint == "locust.swarm" and (response.get_json(silent=True) or {}).get("success")
+        if is_accepted and not g.is_edit:
+            self._posted |= request.form.to_dict()
+            if not request.form.get("run_time") and not self._environment.shape_class:
+                self._environment.parsed_options.run_time = None  # Locust keeps the last one, but sets no timer
+        return response
+
+    def _invalid_field(self) -> str:
+        """Locust would notice these only after it has stored the other fields and interrupted the spawning."""
+        form, environment = request.form, self._environment
+        if run_time := form.get("run_time"):
+            try:
+                parse_timespan(run_time)
+            except ValueError:
+                return "run_time must be a duration such as 20s, 3m or 1h20m"
+        has_shape = environment.shape_class or form.get("shape_class", "Default") != "Default"
+        if not has_shape and not (
+            form.get("user_count", -1, type=int) >= 0 and 0 < form.get("spawn_rate", 0.0, type=float) < math.inf
+        ):
+            return "user_count must be a whole number from 0, and spawn_rate a number above 0"
+        return thresholds.problem(form.get(own_name(environment.parsed_options, "threshold"), ""))
+
+    def _wait_for_turn(self) -> str:
+        """Wait here, since the fields would otherwise change the options by which the previous test is judged."""
+        live, deadline = self._live, time.monotonic() + _WAIT_S
+        while live.is_starting or live.is_judging or live.is_exporting:
+            if time.monotonic() > deadline:
+                doing = "starting" if live.is_starting else "being checked" if live.is_judging else "being exported"
+                return f"the previous test is still {doing}; try again"
+            gevent.sleep(_POLL_S)
+        return ""
+
+    def _refuse_start(self) -> str:
+        environment = self._environment
+        if self._live.has_workers and not environment.runner.worker_count:
+            return "no worker is connected; start one first"
+        # With a host that is unused or unchecked, the verdict would be about other servers.
+        is_changed = request.form.get("host", "") not in ("", environment.host)
+        is_unused = all(getattr(user, "host_option", "") for user in environment.user_classes)
+        if is_changed and is_unused and is_planned(environment.parsed_options):
+            return (
+                "Host is not used here: the servers under test are chosen when the command starts. Leave it as it was."
+            )
+        if is_changed and getattr(environment, "_is_host_fixed", False):
+            return "Host cannot be changed here: it is checked against the target when the command starts. Use --host."
+        return ""
+
+    def _refuse_edit(self) -> str:
+        if self._environment.shape_class:
+            return "a test with a load shape cannot be changed; stop it first"
+        for name in request.form:
+            if self._is_fixed(name) and not self._is_unchanged(name):
+                return f"{name} cannot be changed during a test{self._hint(name)}; stop the test first"
+        return ""
+
+    def _is_fixed(self, name: str) -> bool:
+        if name in ("host", "run_time", "user_classes", "shape_class"):
+            return True
+        return name not in _EDITABLE and _is_own_name(self._environment.parsed_options, name)
+
+    def _is_unchanged(self, name: str) -> bool:
+        environment, text = self._environment, request.form[name]
+        if name == "host":
+            return text in ("", environment.host or environment.web_ui.template_args.get("host"))
+        if name == "run_time":
+            return not text or parse_timespan(text) == environment.parsed_options.run_time
+        if name == "shape_class":
+            return text == "Default"
+        if name == "user_classes":  # Locust's Edit dialog has no picker, and always sends all classes
+            chosen = set(request.form.getlist(name))
+            return chosen in (set(environment.user_classes_by_name), set(environment.available_user_classes))
+        initial = self._posted.get(name, self._shown(name).get("default_value"))
+        return _means(text, initial) or _means(text, getattr(environment.parsed_options, name, None))
+
+    def _shown(self, name: str) -> dict[str, Any]:
+        return dict(self._environment.web_ui.template_args.get("extra_options", {}).get(name, {}))
+
+    def _hint(self, name: str) -> str:
+        """A page that was loaded again shows the command line's values, not those of the test."""
+        if name not in self._posted or self._shown(name).get("is_secret", True):
+            return ""
+        return f" (it is {redact(self._posted[name])!r})"
+
+    def _drop_fixed_fields(self) -> None:
+        """Locust would restart the run time, and replace the list of classes."""
+        fields = [(name, text) for name, text in request.form.items(multi=True) if not self._is_fixed(name)]
+        if self._environment.web_ui.userclass_picker_is_active:
+            fields += [("user_classes", name) for name in self._environment.user_classes_by_name]
+        request.form = ImmutableMultiDict(fields)
+
+
+def _means(text: str, value: Any) -> bool:
+    """Whether the text of a field stands for this value of its option."""
+    if isinstance(value, bool):
+        return (text == "true") == value
+    if isinstance(value, int | float):
+        with contextlib.suppress(ValueError):
+            return float(text) == value
+    if isinstance(value, list):
+        return text == ",".join(map(str, value))
+    return text.strip() == ("" if value is None else str(value).strip())

@@ -1,0 +1,34 @@
+"""Recognizes Locust's functions on a stack, where it has no event or attribute to ask."""
+
+from os.path import realpath
+from types import FrameType
+from typing import Any, Final
+
+#: The qualified name of the listener that passes `request` events on to the statistics.
+STATISTICS_LISTENER: Final = "Runner.__init__.<locals>.on_request"
+_TASK_CALLERS: Final = frozenset({"execute_task", "execute_next_task", "run"})
+_TASK_MODULES: Final = ("locust.user.", "swarmproof.load.locust_adapter.task_loop")
+
+
+def is_locusts(frame: FrameType) -> bool:
+    return _module(frame).startswith("locust.")
+
+
+def calls_tasks(frame: FrameType) -> bool:
+    """Whether this is a function that calls tasks or `on_start`."""
+    return frame.f_code.co_name in _TASK_CALLERS and _module(frame).startswith(_TASK_MODULES)
+
+
+def caught_by_locust(error: BaseException | None) -> bool:
+    """Whether it has left the task. Locust calls `on_stop` while it handles the exception that stopped the user."""
+    traceback = error.__traceback__ if error is not None else None
+    return traceback is not None and _module(traceback.tb_frame).startswith("locust.user.")
+
+
+def is_rerun(first: dict[str, Any], second: dict[str, Any]) -> bool:
+    """Whether these globals are two runs of one file. Locust runs a locustfile again after another has imported it."""
+    return first is not second and realpath(first.get("__file__", "")) == realpath(second.get("__file__", ""))
+
+
+def _module(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))

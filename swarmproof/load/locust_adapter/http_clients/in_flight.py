@@ -1,0 +1,277 @@
+"""Requests of Locust's own HTTP clients for which no `request` event is fired.
+
+HttpUser and FastHttpUser report a request when it ends. One that is still in flight when its user is stopped is
+recorded here, with the time that it had waited. So is one whose `with` block was left by an exception that the task
+did not handle. (Handling such an exception is Locust's documented way to leave a request out.) Requests that
+their libraries send again are noticed here too, and streamed responses are handed to `stock_streams`.
+"""
+
+import functools
+import sys
+import time
+import traceback
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from gevent import GreenletExit, Timeout, getcurrent
+from geventhttpclient.connectionpool import ConnectionPool
+from geventhttpclient.response import HTTPConnectionClosed
+from locust import clients
+from locust.contrib import fasthttp
+from locust.exception import StopUser
+from requests import PreparedRequest, RequestException, Response
+from requests import Timeout as RequestsTimeout
+from urllib3 import Retry
+
+from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
+    DROPPED,
+    observe_resend,
+    observe_unfinished_body,
+    was_closed_while_idle,
+)
+from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
+from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
+from swarmproof.records.measurements.evidence import note_loss
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
+from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.stream_life import leave_all, never_began
+
+#: A response time that the histograms would store as 0 means, like None, that the event was not timed.
+_LEAST_TIME_NS = 1_000
+
+
+class _Request(NamedTuple):
+    session: Any
+    method: Any
+    url: Any
+    name: Any
+    params: Any
+    call_ns: int
+
+    def operation(self) -> str:
+        """The name that Locust would have given it."""
+        name = self.name
+        if not name and isinstance(self.session, clients.HttpSession):
+            prepared = PreparedRequest()
+            try:
+                prepared.prepare_url(self.session._build_url(self.url), self.session.params)
+                prepared.prepare_url(prepared.url or "", self.params)
+                name = prepared.path_url
+            except RequestException:
+                pass
+        return recorder.names.operation(self.method, name or self.url)
+
+
+#: Where the two clients read a whole body.
+_READING_BODY = (vars(Response)["content"].fget.__code__, fasthttp.FastResponse._content.__code__)
+
+#: By the greenlet that waits for the response.
+_in_flight: dict[Any, _Request] = {}
+#: By greenlet, why the attempts of FastHttpUser's current request failed; "" for a connection closed while idle.
+_failed_attempts: dict[Any, list[str]] = {}
+
+
+def mark_reported() -> None:
+    """The current greenlet has fired the event of its request."""
+    _in_flight.pop(getcurrent(), None)
+
+
+def waiting_greenlets() -> list[Any]:
+    """Those that have a request in flight."""
+    return list(_in_flight)
+
+
+def last_request_ns(user: Any) -> int:
+    """When the last request of a user's HTTP client ended, whether it was reported or not; 0 without such a request."""
+    client = vars(user).get("client")
+    is_stock = isinstance(client, clients.HttpSession | fasthttp.FastHttpSession)
+    return getattr(client, "_idle_since_ns", 0) if is_stock else 0
+
+
+def cancel_remaining() -> None:
+    """At the end of a test: Locust does not stop the greenlets that tasks have spawned."""
+    for greenlet in list(_in_flight):
+        _cancel(greenlet)
+    leave_all()
+
+
+def _cancel(greenlet: Any) -> None:
+    if request := _in_flight.pop(greenlet, None):
+        operation = request.operation()
+        recorder.evidence.heard.add(operation)
+        due_ns = request.call_ns - note_request(greenlet, request.call_ns)
+        recorder.latency.cancelled(operation, due_ns, request.call_ns, time.monotonic_ns())
+
+
+def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(request)
+    def tracked(self: Any, method: Any, url: Any, *arguments: Any, **named: Any) -> Any:
+        greenlet = getcurrent()
+        name = (arguments[0] if arguments else named.get("name")) or getattr(self, "request_name", None)
+        sent = _in_flight[greenlet] = _Request(self, method, url, name, named.get("params"), time.monotonic_ns())
+        response = None
+        is_streamed = named.get("stream", vars(self).get("stream"))  # requests has a default in the session
+        due_ns = sent.call_ns - lateness_ns() if is_streamed else 0
+        try:
+            response = request(self, method, url, *arguments, **named)
+            if is_streamed and response.status_code:
+                StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
+            if is_streamed and not 0 < (response.status_code or 0) < 400:
+                never_began(sent.operation(), due_ns, time.monotonic_ns(), is_timeout=_has_timed_out(response))
+            return response
+        except (GreenletExit, Timeout) as error:
+            if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
+                observe_unfinished_body(sent.operation(), time.monotonic_ns() - sent.call_ns)
+            if isinstance(error, Timeout):  # the script's own
+                now_ns = time.monotonic_ns()
+                note_loss(greenlet, now_ns)
+                record_request(sent.operation(), now_ns - sent.call_ns, now_ns, FAILED)
+                if is_streamed:
+                    never_began(sent.operation(), due_ns, now_ns, is_timeout=True)
+            else:
+                _cancel(greenlet)
+            raise
+        finally:
+            _in_flight.pop(greenlet, None)
+            self._idle_since_ns = time.monotonic_ns()
+            if _failed_attempts and (failed := _failed_attempts.pop(greenlet, None)):
+                is_answered = response is not None and response.status_code
+                for why in filter(None, failed if is_answered else failed[:-1]):
+                    observe_resend(sent.operation(), why)
+
+    return tracked
+
+
+def _has_timed_out(response: Any) -> bool:
+    error = getattr(response, "error", None)
+    cause = getattr(error, "original", error)  # geventhttpclient wraps it in RetriesExceeded
+    return isinstance(cause, TimeoutError | Timeout | RequestsTimeout)
+
+
+def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
+    """geventhttpclient gives up a socket while it handles the error, and then tries another one."""
+
+    @functools.wraps(release)
+    def tracked(self: Any, sock: Any) -> Any:
+        error, request = sys.exception(), _in_flight.get(getcurrent())
+        if request is not None and isinstance(error, HTTPConnectionClosed) and not hasattr(error, "is_noted"):
+            vars(error)["is_noted"] = True
+            idle_ns = request.call_ns - getattr(request.session, "_idle_since_ns", request.call_ns)
+            is_idle = was_closed_while_idle(sock, idle_ns, is_reset=isinstance(error.__context__, ConnectionResetError))
+            _failed_attempts.setdefault(getcurrent(), []).append("" if is_idle else DROPPED)
+        return release(self, sock)
+
+    return tracked
+
+
+def _tracking_error(handle: Callable[..., Any]) -> Callable[..., Any]:
+    """FastHttpUser's agent returns the errors that `max_retries` applies to, and raises the others."""
+
+    @functools.wraps(handle)
+    def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
+        error = handle(self, *arguments, **named)
+        if getcurrent() in _in_flight:
+            _failed_attempts.setdefault(getcurrent(), []).append(type(error).__name__)
+        return error
+
+    return tracked
+
+
+def _tracking_retry(increment: Callable[..., Any]) -> Callable[..., Any]:
+    """urllib3 calls this before each further attempt. It raises if there is to be none."""
+
+    @functools.wraps(increment)
+    def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
+        retry = increment(self, *arguments, **named)
+        if (request := _in_flight.get(getcurrent())) and retry.history and not retry.history[-1].redirect_location:
+            last = retry.history[-1]
+            observe_resend(request.operation(), type(last.error).__name__ if last.error else f"status {last.status}")
+        return retry
+
+    return tracked
+
+
+def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(leave)
+    def tracked(self: Any, kind: Any, error: Any, trace: Any) -> Any:
+        if streamed := vars(self).get("_streamed"):
+            streamed.before_exit(self, error)
+        is_handled = leave(self, kind, error, trace)
+        is_unreported = error is not None and not is_handled and self._manual_result is None
+        if streamed and not is_unreported:
+            streamed.reported()
+        if is_unreported:
+            if isinstance(error, GreenletExit) and streamed and not _has_failed(self):
+                _record(self, OK, streamed.head_ns)  # it was answered, and its stream is open
+            elif isinstance(error, GreenletExit):
+                _record(self, CANCELLED)
+            elif isinstance(error, StopUser) and _has_failed(self):
+                _record(self, FAILED)
+            else:
+                vars(error).setdefault("unreported_responses", []).append(self)
+        return is_handled
+
+    return tracked
+
+
+def _on_user_error(exception: Any = None, **_: Any) -> None:
+    if (has_failed := record_unreported(exception)) is not None:
+        note_loss(getcurrent(), time.monotonic_ns() if has_failed else None)
+
+
+def record_unreported(exception: Any) -> bool | None:
+    """Record the requests whose `with` blocks this exception left. Returns whether the last had failed by itself."""
+    has_failed = None
+    for response in getattr(exception, "__dict__", {}).pop("unreported_responses", ()):
+        _record(response, FAILED)
+        has_failed = _has_failed(response)
+    return has_failed
+
+
+def _has_failed(response: Any) -> bool:
+    return bool(response.request_meta["exception"]) or not 0 < (response.status_code or 0) < 400
+
+
+def _record(response: Any, outcome: int, return_ns: int = 0) -> None:
+    event = response.request_meta
+    operation = recorder.names.operation(event["request_type"], event["name"])
+    record_request(operation, int((event["response_time"] or 0) * 1e6), return_ns or time.monotonic_ns(), outcome)
+
+
+def record_request(
+    operation: str, took_ns: int | None, return_ns: int, outcome: int, late_ns: int | None = None
+) -> None:
+    """Record a request of a client that does not record its own. `late_ns`: of its task, if that was taken earlier."""
+    if late_ns is None:
+        late_ns = take_lateness_ns(getcurrent(), took_ns, return_ns)
+    recorder.evidence.heard.add(operation)
+    getcurrent().last_success = (operation, return_ns) if outcome == OK else None
+    if took_ns is None or took_ns < _LEAST_TIME_NS:
+        recorder.latency.record_untimed(operation, return_ns, outcome)
+    else:
+        recorder.latency.record(operation, return_ns - took_ns - late_ns, return_ns - took_ns, return_ns, outcome)
+        recorder.latency.newest = None
+
+
+@functools.cache
+def _wrap_clients() -> None:
+    owner: Any
+    for owner in (clients.HttpSession, fasthttp.FastHttpSession):
+        owner.request = _tracking_request(owner.request)
+    for owner in (clients.ResponseContextManager, fasthttp.ResponseContextManager):
+        owner.__exit__ = _tracking_exit(owner.__exit__)
+    for owner in (Response, fasthttp.FastResponse):
+        owner.iter_events = iter_events
+    for owner, name, tracking in (
+        (ConnectionPool, "release_socket", _tracking_release),
+        (fasthttp.LocustUserAgent, "_handle_error", _tracking_error),
+        (Retry, "increment", _tracking_retry),
+    ):
+        setattr(owner, name, tracking(getattr(owner, name)))
+
+
+def track_stock_clients(environment: Any) -> None:
+    """From now on, in this process."""
+    StockStream.stats = environment.stats
+    _wrap_clients()
+    environment.events.user_error.add_listener(_on_user_error)

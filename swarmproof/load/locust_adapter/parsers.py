@@ -1,0 +1,63 @@
+"""Inspects and extends Locust's command line and configuration file parsers."""
+
+from collections.abc import Callable
+from functools import partialmethod
+from typing import Any
+
+
+def actions_of(parser: Any) -> list[Any]:
+    return list(parser._actions)
+
+
+def actions_by_flag(parser: Any) -> dict[str, Any]:
+    return dict(parser._option_string_actions)
+
+
+def secret_names(parser: Any) -> list[str]:
+    """The attribute names of the options declared with `is_secret=True`."""
+    return [action.dest for action in parser._actions if getattr(action, "is_secret", False)]
+
+
+def empty_like(parser: Any) -> Any:
+    """A parser in which to collect options for `merge_options`."""
+    empty = type(parser)(add_help=False)
+    empty._optionals.title = parser._optionals.title
+    return empty
+
+
+def merge_options(parser: Any, source: Any) -> None:
+    """Add the options of `source`. Earlier calls of `parser.set_defaults` apply to them."""
+    for action in source._actions:
+        action.default = parser._defaults.get(action.dest, action.default)
+    parser._add_container_actions(source)
+
+
+def after_parser_listeners(listener: Callable[[Any], None]) -> None:
+    """Call `listener` with each parser after all listeners of `init_command_line_parser`, even those added later."""
+    from locust import events
+
+    from swarmproof.load.locust_adapter.listeners import after_listeners
+
+    after_listeners(events.init_command_line_parser, lambda parser, **_: listener(parser))
+
+
+def intercept_parsing(
+    parse: Callable[..., Any], applies: Callable[[str, str], bool], error: Callable[[str], None]
+) -> None:
+    """Patch all of Locust's parsers.
+
+    `parse(parser, original, ...)` replaces `parse_known_args`, `applies(key, file name)` filters configuration files,
+    and `error(message)` must end the process.
+    """
+    from locust import argument_parser
+
+    arguments: Any = argument_parser.LocustArgumentParser
+    files: Any = argument_parser.LocustConfigParser
+    read = files.parse
+
+    def read_filtered(self: Any, stream: Any) -> dict[str, Any]:
+        return {key: value for key, value in read(self, stream).items() if applies(key, stream.name)}
+
+    arguments.parse_known_args = partialmethod(parse, arguments.parse_known_args)
+    arguments.error = staticmethod(error)
+    files.parse = read_filtered

@@ -1,0 +1,29 @@
+"""The guard before Locust's web UI: `origins` decides who may send a request, and `forms` what it may set.
+
+It is installed by the extension and by our user classes and feeds, which can be imported without the extension.
+
+It wraps the whole web application, so it also covers the routes of a locustfile or a later Locust.
+"""
+
+import functools
+from typing import Any
+
+from locust import events
+
+from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.own_options import add_own_options
+from swarmproof.load.web_guard import forms, origins
+
+
+@functools.cache
+def guard_web_ui() -> None:
+    """Call it before Locust parses its options. Locust starts its web server only after `init`."""
+    add_own_options(origins.add_options)
+    prepend_listener(events.init, _on_init)
+
+
+def _on_init(environment: Any, **_: Any) -> None:
+    if web_ui := environment.web_ui:
+        # Around the whole application, so that it covers static files, errors and routes that are added later.
+        web_ui.app.wsgi_app = origins.guarded(web_ui.app.wsgi_app, environment.parsed_options)
+        forms.restrict(web_ui)

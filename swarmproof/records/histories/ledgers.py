@@ -1,0 +1,260 @@
+"""Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
+
+    declare  {"format": 1, "within_s": 30.0, "follows": "orders", "refused": [503]}; any process may repeat it
+    write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response;
+             a fourth item is the entry's value (`entry_values.py`)
+    change   [ref or id, value]; a third item, true, says that an earlier attempt may still take effect
+    delete   the same, with null as the value
+    saw      [ref or id, value, how many nanoseconds ago the read began or null, the name of its request]
+    detail   [ref, id, attempts] of a write that was not acknowledged, or whose id was assigned later;
+             a fourth item, such as `PARTIAL` or `STOPPED`, says why it is indeterminate; see also `WITHOUT_SETUP`
+    proof    the ref that the reader found; if it failed, `error` is the cause
+    found    [number of the read, a chunk of its result]
+    values   [number of the read, a chunk of pairs of a ref or id and its value]
+    read     how that result was obtained (`Reading`); if it failed, `error` is the cause
+    resource a note of a `Resource` (`resource_notes.py`)
+
+Refs and ids are recorded as text (`as_text`).
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
+from typing import Any, Final, NamedTuple
+
+from swarmproof.records.histories.entry_values import Values
+from swarmproof.records.histories.events import EventLog, RecordedEvent
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.storage.formats import FORMAT_KEY, LEDGER_FORMAT
+
+LEDGER: Final = "ledger"
+DECLARE: Final = "declare"
+WRITE: Final = "write"
+DETAIL: Final = "detail"
+PROOF: Final = "proof"
+FOUND: Final = "found"
+READ: Final = "read"
+_CHANGE: Final = "change"
+_DELETE: Final = "delete"
+_SAW: Final = "saw"
+_VALUES: Final = "values"
+_RESOURCE: Final = "resource"
+#: For `WorkloadSpec.reads`.
+NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, _SAW, _VALUES, _RESOURCE)
+
+#: Every step that carried the ref succeeded, and another one failed.
+PARTIAL: Final = "partial"
+#: Its user was stopped in the block, usually by the end of the load.
+STOPPED: Final = "stopped"
+#: Its block used an HTTP client whose response could not be seen. It can be noted after an acknowledgement.
+_UNOBSERVED: Final = "unobserved"
+#: The same for a change or deletion of this entry, whose request was sent after its block had ended.
+_UNOBSERVED_EDIT: Final = "unobserved edit"
+#: All its requests succeeded, but they were reads, such as GET.
+_ONLY_READS: Final = "only reads"
+#: Of different requests to one path, some succeeded and some failed: they may be retries or separate operations.
+_AMBIGUOUS: Final = "ambiguous"
+#: The script failed a response with status 200, as for an error in its body.
+_DECLINED: Final = "declined"
+#: A request that may have stored it succeeded, but another step failed, or the script raised or failed a 201 or 204.
+_CONFIRMED: Final = "confirmed"
+#: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL` or `_AMBIGUOUS`.
+_REFUSED_LAST: Final = "refused last"
+_CONTRADICTED: Final = "contradicted"
+#: Not a cause: the write or edit that is open on this key used a connection that lacked the requests of `on_start`.
+WITHOUT_SETUP: Final = "without setup"
+
+#: The kinds of observation that the checks of ledgers report.
+_VANISHED_WRITES: Final = "vanished writes"
+_DISAGREEING_READS: Final = "disagreeing reads"
+_STALE_READS: Final = "stale reads"
+_STALE_RESPONSES: Final = "stale responses"
+_UNSEEN_EDITS: Final = "stale or lost edits"
+_LATE_ENTRIES: Final = "late entries"
+_ORPHAN_ENTRIES: Final = "orphan entries"
+_REFUSED_ENTRIES: Final = "refused entries"
+_UNWRITTEN_ENTRIES: Final = "unwritten entries"
+_ALTERED_ENTRIES: Final = "altered entries"
+_UNDECIDED_WRITES: Final = "undecided writes"
+_INDETERMINATE_WRITES: Final = "indeterminate writes"
+_STALLED_LEDGER: Final = "stalled ledger"
+
+#: The last part of a write's description, if `ref.acknowledge()` was called.
+_BY_SCRIPT: Final = "acknowledged by the script"
+
+MAX_REQUEST_LENGTH: Final = 300
+_CHUNK: Final = 5000
+
+
+class _LateRead(NamedTuple):
+    """A read that lacked writes which were due, and arrived later."""
+
+    #: They were acknowledged before `from_ns`, and the read began at `to_ns`.
+    from_ns: int
+    to_ns: int
+    writes: int
+    oldest_ref: str
+    oldest_ns: int
+
+
+class Reading(NamedTuple):
+    """How the result of a final read was obtained."""
+
+    #: Whether each write was looked up, by its id or else its ref.
+    lookup: bool = False
+    #: Whether a duplicate would show. Not through a set, or a lookup that returns no count.
+    counts: bool = True
+    #: For how long the reader was polled.
+    watched_s: float = 0.0
+    #: Why absence from the result proves nothing, such as a reader that returns one page only.
+    doubt: str = ""
+    #: The number of successful reads and, if they disagreed, how many of this test's values some of them showed.
+    reads: int = 0
+    sizes: Sequence[int] = ()
+    #: Each of these is a count followed by examples, or empty. Required writes that a read lacked after an earlier one
+    #: had shown them, and other values about which the reads disagreed.
+    vanished: Sequence[Any] = ()
+    unsteady: Sequence[Any] = ()
+    #: Values that have the form of this ledger's refs but belong to no write, and values that contain such a ref.
+    unwritten: Sequence[Any] = ()
+    altered: Sequence[Any] = ()
+    #: By how many rows of others the list has grown since before the load.
+    foreign: int = 0
+    #: How many rows of a list belong to no write, and whether its length before the load is known.
+    unmatched: int | None = None
+    has_baseline: bool = False
+    #: The fields of each `_LateRead`, during the load and after it.
+    late: Sequence[Sequence[Any]] = ()
+    #: Whether the lookups were given refs although the writes have ids.
+    ignores_ids: bool = False
+    #: Whether the reader returns values, and the fields that it showed as written before the first fault.
+    has_values: bool = False
+    proved_fields: Sequence[str] = ()
+    #: A count followed by examples: entries whose edit or deletion a read lacked after an earlier one had shown it.
+    reverted: Sequence[Any] = ()
+    #: The keys of changes and deletions that the list showed before the load.
+    listed_before: Sequence[str] = ()
+    #: Each request name of the load that may have deleted or changed something, with its number of successes.
+    edit_requests: Sequence[Sequence[Any]] = ()
+    #: How often the `listen` function was called again; None for other readers.
+    reconnections: int | None = None
+
+
+def as_text(value: object) -> str:
+    """The form in which refs and ids are compared: 7, "7" and b"7" are equal."""
+    if isinstance(value, bytes | bytearray | memoryview):
+        return bytes(value).decode("utf-8", "backslashreplace")
+    if isinstance(value, float) and value.is_integer():
+        return str(int(value))
+    return str(value).encode("utf-8", "backslashreplace").decode()
+
+
+def ref_and_id(event: RecordedEvent) -> tuple[str, str | None]:
+    """Of a `write` or `detail` event."""
+    return (event.value, None) if isinstance(event.value, str) else (event.value[0], event.value[1])
+
+
+class LedgerLog(NamedTuple):
+    """Writes the events of one ledger."""
+
+    log: EventLog
+    name: str
+
+    def declare(
+        self, *, within_s: float | None = None, follows: str | None = None, refused: Iterable[int] = ()
+    ) -> None:
+        listed = {"refused": statuses} if (statuses := sorted(refused)) else {}
+        self._note(DECLARE, {FORMAT_KEY: 1, "within_s": within_s, "follows": follows, **listed})
+
+    def _declare_edits(self, *, reads_may_be_stale: bool = False) -> None:
+        """Call it before the first value, change or deletion."""
+        self._note(DECLARE, LEDGER_FORMAT.stamp({"edits": True, "reads_may_be_stale": reads_may_be_stale}))
+
+    def begin_write(self, client: int, ref: str, values: Values | None = None) -> int:
+        """The write is on disk when this returns. Returns the number for `end_write`."""
+        return self.log.invoke(client, LEDGER, WRITE, self.name, ref if values is None else [ref, None, 1, values])
+
+    def end_write(
+        self,
+        number: int,
+        ref: str,
+        status: str,
+        *,
+        server_id: str | None = None,
+        attempts: int = 1,
+        request: str = "",
+        cause: str = "",
+        values: Values | None = None,
+    ) -> None:
+        """`status`: OK is acknowledged, FAIL refused, INFO indeterminate. `request` must hold no secret."""
+        detail = None if server_id is None and attempts <= 1 else [ref, server_id, attempts]
+        value = [*detail, values] if detail and values is not None else detail
+        self.log.complete(number, status, value=value, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
+        # The history keeps no result of an unsuccessful event, and no end time of an indeterminate one.
+        if status == INFO or (detail and status == FAIL):
+            self._note(DETAIL, [ref, server_id, attempts, *([cause] if cause else [])])
+
+    def _begin_edit(self, client: int, key: str, values: Values | None) -> int:
+        """Record a change or, without `values`, a deletion. Returns the number for `_end_edit`."""
+        return self.log.invoke(client, LEDGER, _DELETE if values is None else _CHANGE, self.name, [key, values])
+
+    def _end_edit(
+        self, number: int, key: str, values: Values | None, status: str, request: str = "", *, may_repeat: bool = False
+    ) -> None:
+        value = [key, values, True] if may_repeat else None
+        self.log.complete(number, status, value=value, error=request[:MAX_REQUEST_LENGTH])
+
+    def _saw(self, key: str, values: Values, age_ns: int | None, request: str = "") -> None:
+        self._note(_SAW, [key, values, age_ns, request[:MAX_REQUEST_LENGTH]])
+
+    def assign(self, ref: str, server_id: str) -> None:
+        """For an id that becomes known after `end_write`."""
+        self._note(DETAIL, [ref, server_id, 1])
+
+    def _retract(self, ref: str, cause: str = _UNOBSERVED) -> None:
+        """Make an acknowledged write indeterminate: its request was sent after its block had ended."""
+        self._note(DETAIL, [ref, None, 1, cause])
+
+    def note_missing_setup(self, key: str) -> None:
+        """Call it before the end of a write or edit whose connection lacked the requests of `on_start`."""
+        self._note(DETAIL, [key, None, 1, WITHOUT_SETUP])
+
+    def proof(self, ref: str | None, *, error: str = "") -> None:
+        """The reader found this write or, with `error`, did not. One success proves it."""
+        self._note(PROOF, ref, error=error)
+
+    def begin_read(self) -> int:
+        """Call it before the reader is first called. Returns the number for `end_read` or `fail_read`."""
+        return self.log.invoke(0, LEDGER, READ, self.name, final=True)
+
+    def end_read(
+        self,
+        number: int,
+        found: Iterable[str],
+        how: Reading,
+        *,
+        stored: Mapping[str, str] | None = None,
+        values: Mapping[str, Values] | None = None,
+    ) -> None:
+        """`found`: the refs or ids that exist, with repetitions. `stored`: by id, the ref that a lookup returned.
+
+        Only a ledger's last record is judged; `how` has what the earlier reads showed.
+        """
+        total = 0
+        parts = (FOUND, found), (FOUND, (stored or {}).items()), (_VALUES, (values or {}).items())
+        for what, part in parts:
+            items = iter(part)
+            while chunk := list(islice(items, _CHUNK)):
+                self._note(what, [number, chunk])
+                total += len(chunk)
+        self.log.complete(number, OK, value={**how._asdict(), "number": number, "total": total})
+        self.log.flush()
+
+    def fail_read(self, number: int, error: str) -> None:
+        self.log.complete(number, FAIL, error=error)
+        self.log.flush()
+
+    def _note(self, what: str, value: Any, *, error: str = "") -> None:
+        # `final` keeps these out of the users' operations.
+        number = self.log.invoke(0, LEDGER, what, self.name, value, final=True)
+        self.log.complete(number, FAIL if error else OK, error=error)
+        self.log.flush()

@@ -1,0 +1,321 @@
+"""What a load-generating process knows of itself that bears on the verdict, beside latencies and violations.
+
+Exceptions of the scenario's own code, users that never ran, what the machine refused to give (descriptors, memory), and
+which operations were answered without a check of ours. It travels and is stored with the latencies, in their deltas.
+"""
+
+import errno
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
+from swarmproof.records.measurements.roles import Role, is_connection_attempt, role_by_name
+from swarmproof.records.measurements.stream_waits import StreamWaits
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.tracking.lineage import note_failure
+
+#: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
+KINDS_KEPT: Final = 100
+#: The same for addresses: a cluster has many.
+_ADDRESSES_KEPT: Final = 1000
+#: Characters kept of a message: it may hold a whole reply.
+TEXT_KEPT: Final = 300
+
+OTHERS: Final = "others"
+_ROLES: Final = tuple(Role)
+#: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
+REDIRECTED: Final = "redirected"
+
+#: The keys of `Evidence.activity`.
+_USERS_STARTED: Final = "users started"
+_USERS_ENDED: Final = "users ended"
+_CONNECTS: Final = "connects"
+#: Those of them that only gave a datagram socket its address.
+DATAGRAM_CONNECTS: Final = "datagram connects"
+#: With a rate that counts tasks. `_TASK_US` is the duration of those that ended. `_LATE_UNMEASURED` counts the late
+#: starts of user classes that reported no request.
+_TASKS_STARTED: Final = "tasks started"
+_TASKS_WITH_REQUEST: Final = "tasks with a request"
+_TASKS_ENDED: Final = "tasks ended"
+_TASK_US: Final = "task microseconds"
+_LATE_UNMEASURED: Final = "late tasks without a sample"
+_OF_TASKS: Final = (_TASKS_STARTED, _TASKS_WITH_REQUEST, _TASKS_ENDED, _TASK_US, _LATE_UNMEASURED)
+#: Users that have had no request since the previous second, and those of them that are known to sleep.
+_USERS_QUIET: Final = "users quiet"
+_USERS_ASLEEP: Final = "users asleep"
+_OF_USERS: Final = (_USERS_STARTED, _USERS_ENDED, _USERS_QUIET, _USERS_ASLEEP)
+_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, _CONNECTS, DATAGRAM_CONNECTS)
+
+#: A user that has waited for less when it is stopped does not count as blocked.
+BLOCKED_AFTER_S: Final = 1.0
+
+
+#: Errors by which a machine says that it has no more of something: the load generator's trouble, not the server's.
+_SHORTAGES: Final = {
+    errno.EMFILE: "open files (ulimit -n)",
+    errno.ENFILE: "open files",
+    errno.ENOMEM: "memory",
+    errno.ENOBUFS: "buffers for sockets",
+    errno.EADDRNOTAVAIL: "local ports",
+}
+_LINKS_FOLLOWED: Final = 20
+
+
+def shortage_in(error: BaseException | None) -> str:
+    """What this machine lacked, if that is why it failed: also when the error was raised because of such a one."""
+    for _ in range(_LINKS_FOLLOWED):
+        if error is None:
+            return ""
+        if isinstance(error, MemoryError):
+            return _SHORTAGES[errno.ENOMEM]
+        if isinstance(error, OSError) and error.errno in _SHORTAGES:
+            return _SHORTAGES[error.errno]
+        inner = next((part for part in error.args if isinstance(part, BaseException)), None)  # urllib3 wraps so
+        error = error.__cause__ or error.__context__ or inner or getattr(error, "reason", None)
+        if not isinstance(error, BaseException):
+            return ""
+    return ""
+
+
+def note_loss(greenlet: Any, at_ns: int | None) -> None:
+    """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
+    greenlet.lost_request_ns = at_ns
+    if at_ns is not None:
+        note_failure(greenlet, at_ns)
+
+
+def loss_of(greenlet: Any) -> int | None:
+    """What was noted last."""
+    at_ns: int | None = getattr(greenlet, "lost_request_ns", None)
+    return at_ns
+
+
+class Place(NamedTuple):
+    """Where the scenario's own code raised what. `is_check`: an assert, by which it judges the server."""
+
+    is_check: bool
+    exception: str  # its type
+    line: str  # "mine.py:12"
+    task: str  # "MyUser.order"
+    #: The assert's user had used a connection that lacked the requests of `on_start`.
+    lacks_setup: bool = False
+
+
+@dataclass(slots=True)
+class Raised:
+    """How often it happened at one place, and what the first one said.
+
+    `after_loss`: in which seconds how many of them followed a request of the same user that had failed: what a fault
+    does to a connection it does to the code behind it.
+    """
+
+    count: int = 0
+    message: str = ""
+    after_loss: Counter[int] = field(default_factory=Counter)
+
+
+class Evidence:
+    """One process's, or all of a run's."""
+
+    def __init__(self) -> None:
+        self.raised: dict[Place, Raised] = {}
+        #: What the machine refused -> how often: "open files".
+        self.refused: Counter[str] = Counter()
+        #: Why users never ran -> how many.
+        self.idle: Counter[str] = Counter()
+        #: Operations of others' clients, whose replies only they have looked at.
+        self.heard: set[str] = set()
+        #: What our clients count under each operation.
+        self.roles: dict[str, Role] = {}
+        self._new_roles: dict[str, str] = {}
+        #: Operations of users whose `on_start` may have prepared their connection.
+        self.after_on_start: set[str] = set()
+        #: Operations that the protocol does not answer.
+        self.one_way: set[str] = set()
+        #: Operations with replies whose content neither `expect=` nor a `check` examined.
+        self.unchecked: set[str] = set()
+        #: Operations whose times are the intervals between a server's own messages, not response times.
+        self.intervals: set[str] = set()
+        #: Where users were blocked in an unknown client until they were stopped -> how many, and the longest wait (s).
+        self.blocked: dict[str, tuple[int, float]] = {}
+        #: The last monotonic second in which a user was seen running; known when the test stops.
+        self.users_until_s: int | None = None
+        #: Address -> how often the users connected, or sent a datagram, to it.
+        self.destinations: Counter[str] = Counter()
+        #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
+        self.acknowledged_by: Counter[str] = Counter()
+        #: Operation -> how many of its successes were redirects to a login, maintenance or error page.
+        self._diverted: Counter[str] = Counter()
+        #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
+        self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
+        #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
+        #: were quiet, and how many connections they attempted. It tells why a request name fell silent.
+        self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
+        self.streams = StreamWaits()
+        self._taken: dict[str, set[str]] = {}
+
+    def note_role(self, operation: str, role: Role) -> None:
+        """Record what is counted under an operation."""
+        known = self.roles.get(operation)
+        if known is not role and (known is None or _ROLES.index(role) < _ROLES.index(known)):
+            self.roles[operation], self._new_roles[operation] = role, role.value
+
+    def role_of(self, operation: str) -> Role:
+        """Return what is counted under an operation. Whatever other clients report is a request."""
+        if role := self.roles.get(operation):
+            return role
+        if operation in self.heard:
+            return Role.REQUEST
+        return Role.PUSH if operation in self.intervals else role_by_name(operation)
+
+    def is_connection_attempt(self, operation: str) -> bool:
+        """Return whether an operation counts the connection attempts of any client, ours or not."""
+        return self.role_of(operation) is Role.CONNECT or (operation in self.heard and is_connection_attempt(operation))
+
+    def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
+        """One exception; `after_loss_s` is the monotonic second, if a failed request came right before it."""
+        raised = self.raised.get(place)
+        if raised is None:
+            if len(self.raised) >= KINDS_KEPT:
+                place, message = Place(place.is_check, OTHERS, "", "", place.lacks_setup), ""
+            raised = self.raised.setdefault(place, Raised(message=redact(message)[:TEXT_KEPT]))
+        raised.count += 1
+        if after_loss_s is not None:
+            raised.after_loss[after_loss_s] += 1
+
+    def observe(self, kind: str, subject: str, text: str) -> None:
+        """Report something abnormal that has just happened; the arguments are those of `Observation`."""
+        self._seconds_of(kind, subject, text)[time.monotonic_ns() // NS_PER_S] += 1
+
+    def _seconds_of(self, kind: str, subject: str, text: str) -> Counter[int]:
+        if (kind, subject) not in self.observed:
+            subject = redact(subject)[:TEXT_KEPT]
+            if (kind, subject) not in self.observed and len(self.observed) >= KINDS_KEPT:
+                subject, text = OTHERS, f"there were more observations of the kind {kind!r}"
+            self.observed.setdefault((kind, subject), (redact(text)[:TEXT_KEPT], Counter()))
+        return self.observed[kind, subject][1]
+
+    def observations(self) -> Iterator[Observation]:
+        """Return one observation for each second in which `observe` was called with a kind and subject."""
+        for (kind, subject), (text, seconds) in self.observed.items():
+            for second, count in sorted(seconds.items()):
+                yield Observation(kind, subject, text, second * NS_PER_S, None, count)
+
+    def seconds_observed(self, kind: str, subject: str | None = None) -> Counter[int]:
+        """Count the observations of one kind by their monotonic second."""
+        found: Counter[int] = Counter()
+        for (its_kind, its_subject), (_, seconds) in self.observed.items():
+            if its_kind == kind and subject in (None, its_subject):
+                found.update(seconds)
+        return found
+
+    def count_activity(self, key: str, count: int) -> None:
+        """Add to the current second of `activity`."""
+        if count > 0:
+            self.activity[key][time.monotonic_ns() // NS_PER_S] += count
+
+    def add_idle(self, why: str) -> None:
+        """A user that cannot run."""
+        why = redact(why)
+        self.idle[why[:TEXT_KEPT] if why in self.idle or len(self.idle) < KINDS_KEPT else OTHERS] += 1
+
+    def count_destination(self, address: str, count: int) -> None:
+        _count_bounded(self.destinations, {address: count})
+
+    def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
+        _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
+
+    def _count_diversion(self, operation: str) -> None:
+        _count_bounded(self._diverted, {operation: 1})
+
+    def add_blocked(self, place: str, count: int, longest_s: float) -> None:
+        place = place if place in self.blocked or len(self.blocked) < KINDS_KEPT else OTHERS
+        before, before_s = self.blocked.get(place, (0, 0.0))
+        self.blocked[place] = (before + count, max(before_s, longest_s))
+
+    @property
+    def _longest_blocked_s(self) -> float:
+        """The longest time for which a user had been blocked in its script when the load ended; 0 if none was."""
+        return max((waited_s for _, waited_s in self.blocked.values()), default=0.0)
+
+    def take(self) -> dict[str, Any]:
+        """All since the last `take`, as plain data; {} when there is nothing."""
+        taken: dict[str, Any] = {}
+        if self.raised:
+            taken["raised"] = [
+                [*place, raised.count, raised.message, dict(raised.after_loss)] for place, raised in self.raised.items()
+            ]
+        for name in ("refused", "idle", "destinations", "acknowledged_by"):
+            if counter := getattr(self, name):
+                taken[name] = dict(counter)
+                setattr(self, name, Counter())
+        for name in ("heard", "one_way", "unchecked", "intervals", "after_on_start"):
+            if new := getattr(self, name) - self._taken.setdefault(name, set()):
+                taken[name] = sorted(new)
+                self._taken[name] |= new
+        if self._new_roles:
+            taken["roles"], self._new_roles = self._new_roles, {}
+        if self._diverted:
+            taken["diverted"], self._diverted = dict(self._diverted), Counter()
+        if self.observed:
+            taken["observed"] = [[*key, text, dict(seconds)] for key, (text, seconds) in self.observed.items()]
+            self.observed = {}
+        if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
+            taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
+        if streams := self.streams.take():
+            taken["streams"] = streams
+        if self.blocked:
+            taken["blocked"], self.blocked = self.blocked, {}
+        if self.users_until_s is not None:
+            taken["users_until_s"], self.users_until_s = self.users_until_s, None
+        self.raised = {}
+        return taken
+
+    def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
+        """What another has taken, whose clock is so many seconds behind. Errors: ValueError, TypeError."""
+        for is_check, exception, line, task, *lacks_setup, count, message, after_loss in taken.get("raised", ()):
+            place = Place(bool(is_check), str(exception), str(line), str(task), any(lacks_setup))
+            raised = self.raised.setdefault(place, Raised(message=redact(str(message))))
+            raised.count += int(count)
+            for second, number in after_loss.items():
+                raised.after_loss[int(second) + shift_s] += int(number)
+        for kind, subject, text, seconds in taken.get("observed", ()):
+            counted = self._seconds_of(str(kind), str(subject), str(text))
+            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        for key, counted in self.activity.items():
+            seconds = taken.get("activity", {}).get(key, {})
+            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        self.streams.add(taken.get("streams", {}), shift_s)
+        self.refused.update(_counts(taken.get("refused", {})))
+        self.idle.update(_counts(taken.get("idle", {})))
+        _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
+        _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
+        _count_bounded(self._diverted, _counts(taken.get("diverted", {})))
+        self.heard.update(_names(taken.get("heard", ())))
+        for operation, role in taken.get("roles", {}).items():
+            self.note_role(redact(str(operation)), Role(role))
+        self.after_on_start.update(_names(taken.get("after_on_start", ())))
+        self.one_way.update(_names(taken.get("one_way", ())))
+        self.unchecked.update(_names(taken.get("unchecked", ())))
+        self.intervals.update(_names(taken.get("intervals", ())))
+        for where, (count, longest_s) in taken.get("blocked", {}).items():
+            self.add_blocked(str(where), int(count), float(longest_s))
+        if "users_until_s" in taken:
+            self.users_until_s = max(self.users_until_s or 0, int(taken["users_until_s"]) + shift_s)
+
+
+def _count_bounded(counter: Counter[str], more: dict[str, int]) -> None:
+    for name, count in more.items():
+        counter[name if name in counter or len(counter) < _ADDRESSES_KEPT else OTHERS] += count
+
+
+def _counts(given: dict[Any, Any]) -> dict[str, int]:
+    return {str(name): int(count) for name, count in given.items()}
+
+
+def _names(given: Iterable[Any]) -> list[str]:
+    return [redact(str(name)) for name in given]

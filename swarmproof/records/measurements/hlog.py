@@ -1,0 +1,125 @@
+"""``latency.hlog``: the HdrHistogram interval log that standard tools open.
+
+One line per second, operation and kind of time; values in microseconds; the tag is the operation's name with
+spaces as underscores, service times under ``service/<name>``. Times count from the first second of the run.
+"""
+
+import heapq
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from hdrh.histogram import HdrHistogram
+
+from swarmproof.records.measurements.histogram import (
+    HIGHEST_US,
+    LOWEST_US,
+    SIGNIFICANT_DIGITS,
+    Histogram,
+    highest_equivalent_us,
+    lowest_equivalent_us,
+)
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.records.plain_text import printable
+from swarmproof.records.steps import advance
+
+_SERVICE_PREFIX = "service/"
+_WRITING = "writing latency.hlog"
+
+
+def new_hdr_histogram() -> Any:
+    """An empty histogram of the library in the layout of all ours."""
+    return HdrHistogram(LOWEST_US, HIGHEST_US, SIGNIFICANT_DIGITS)
+
+
+def to_hdr(histogram: Histogram) -> Any:
+    """The library's histogram of the same counts."""
+    result = new_hdr_histogram()
+    if len(histogram.indices):
+        np.frombuffer(result.counts, dtype=np.uint64)[histogram.indices] = histogram.counts
+        result.min_value, result.max_value = lowest_equivalent_us(histogram.indices[[0, -1]]).tolist()
+        result.total_count = histogram.total
+    return result
+
+
+def tag_of(operation: str, kind: str) -> str:
+    """A tag may not hold commas or white space (HdrHistogram's log format)."""
+    name = printable("_".join(operation.replace(",", " ").split()))
+    return _SERVICE_PREFIX + name if kind == SERVICE else name
+
+
+def write_hlog(
+    store: LatencyStore, path: Path, start_time_s: float = 0.0, pause: Callable[[], None] | None = None
+) -> None:
+    """Write the whole store; ``start_time_s`` is the wall-clock time of its first second.
+
+    `pause` is called after each line. A reader sees the old file or the whole new one.
+    """
+    unfinished = path.with_name(f".{path.name}.unfinished")
+    try:
+        with unfinished.open("w", encoding="utf-8") as file:
+            file.write("#[Histogram log format version 1.3]\n")
+            file.write(f"#[StartTime: {start_time_s:.3f} (seconds since epoch)]\n")
+            file.write('"StartTimestamp","Interval_Length","Interval_Max","Interval_Compressed_Histogram"\n')
+            for line in _lines(store):
+                file.write(line)
+                if pause is not None:
+                    pause()
+        unfinished.replace(path)
+    finally:
+        unfinished.unlink(missing_ok=True)
+
+
+def _lines(store: LatencyStore) -> Iterator[str]:
+    seconds = store.seconds()
+    scratch = new_hdr_histogram()  # a new one for each line would take most of the time
+    counts = np.frombuffer(scratch.counts, dtype=np.uint64)
+
+    def lines_of(operation: str, kind: str) -> Iterator[tuple[int, str]]:
+        tag = tag_of(operation, kind)
+        for second, histogram, _ in store.by_second(operation, kind):
+            if total := histogram.total:
+                counts[histogram.indices] = histogram.counts
+                scratch.total_count, scratch.max_value = total, min(histogram.max_us, HIGHEST_US)
+                payload = scratch.encode().decode("ascii")
+                counts[histogram.indices] = 0
+                yield second, f"Tag={tag},{second - seconds[0]:.3f},1.000,{histogram.max_us:.3f},{payload}\n"
+
+    each = [lines_of(operation, kind) for operation in store.operations() for kind in (RESPONSE, SERVICE)]
+    for second, line in heapq.merge(*each, key=lambda pair: pair[0]):
+        advance(_WRITING, (second - seconds[0]) / (seconds[-1] + 1 - seconds[0]))
+        yield line
+    advance(_WRITING, 1.0)
+
+
+def read_hlog(path: Path) -> dict[str, Histogram]:
+    """Tag -> histogram of the whole log. Errors: ValueError for a line that is not of the format."""
+    merged: dict[str, Any] = defaultdict(new_hdr_histogram)
+    for tag, payload in _intervals(path):
+        merged[tag].decode_and_add(payload)
+    return {tag: _from_hdr(histogram) for tag, histogram in merged.items()}
+
+
+def _intervals(path: Path) -> Iterator[tuple[str, str]]:
+    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+        if not line or line[0] in '#"':
+            continue
+        fields = line.split(",")
+        tag = fields.pop(0).removeprefix("Tag=") if fields[0].startswith("Tag=") else ""
+        if len(fields) != 4:
+            raise ValueError(f"{path}:{number}: not an interval of a histogram log")
+        yield tag, fields[3]
+
+
+def _from_hdr(histogram: Any) -> Histogram:
+    pairs = [(item.value_iterated_to, item.count_added_in_this_iter_step) for item in histogram.get_recorded_iterator()]
+    values = np.repeat(
+        np.array([value for value, _ in pairs], dtype=np.int64),
+        np.array([count for _, count in pairs], dtype=np.int64),
+    )
+    result = Histogram.of(values)
+    result.min_us = int(lowest_equivalent_us(result.indices[:1])[0]) if pairs else HIGHEST_US
+    result.max_us = int(highest_equivalent_us(result.indices[-1:])[0]) if pairs else 0
+    return result

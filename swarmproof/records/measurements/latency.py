@@ -1,0 +1,492 @@
+"""Response and service times: recorded in histograms by the second, merged without loss.
+
+Response time = return - intended; service time = return - call. Every operation that ended counts in both,
+failed and unknown ones too (a timeout that a user waited for is a latency). One whose user was stopped meanwhile is
+only counted, as cancelled: a reply that was on its way says nothing by when the run ended. But if it had waited longer
+than replies take, it went unanswered: its outcome is unknown, and it counts with the time that it had waited.
+
+`LatencyRecorder` (latency_recorder.py) is the hot path of a load generator. Its `take` gives a *delta*, plain data
+that can be sent or written; `LatencyStore` adds deltas up and answers questions. Seconds are of the machine's monotonic
+clock.
+"""
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import msgpack
+
+from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
+from swarmproof.records.clock import Reading, read_clock, shift_ns
+from swarmproof.records.measurements.evidence import Evidence
+from swarmproof.records.measurements.histogram import Histogram, checked, merge
+from swarmproof.records.measurements.latency_pages import Pages, Total, histogram_of, outcomes_of
+from swarmproof.records.measurements.latency_recorder import (
+    CANCELLED,
+    FAILED,
+    OK,
+    OUTCOMES,
+    RESPONSE,
+    SERVICE,
+    UNKNOWN,
+    Delta,
+    LatencyLog,
+    LatencyRecorder,
+    Second,
+    joined,
+    warm_up,
+)
+from swarmproof.records.measurements.metric_store import MetricStore
+from swarmproof.records.measurements.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.plain_text import write_csv
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.run.span import Span
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.records.steps import advance
+from swarmproof.records.storage.salvage import files_in, salvaging
+
+__all__ = [
+    "CANCELLED",
+    "FAILED",
+    "OK",
+    "OUTCOMES",
+    "RESPONSE",
+    "SERVICE",
+    "UNKNOWN",
+    "Delta",
+    "LatencyLog",
+    "LatencyRecorder",
+    "LatencyStore",
+    "Second",
+    "Summary",
+    "clock_of_run",
+    "read_deltas",
+    "warm_up",
+]
+
+#: A request that had waited for less when its user was stopped was on its way.
+UNANSWERED_AFTER_US = 100_000
+
+#: And so was one that had not waited longer than this share of the replies took.
+_ORDINARY_PERCENT = 99
+
+#: Users are counted once a second, and a worker's seconds are rounded: a smaller gap does not show that they had ended.
+_USERS_GONE_AFTER_S = 2
+
+_NO_TIMES = checked(Histogram().pack())
+
+_READING = "reading latencies"
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """What happened to one operation in a stretch of time; latencies in microseconds, rate per second."""
+
+    operation: str
+    count: int
+    failed: int
+    unknown: int
+    cancelled: int
+    rate: float
+    min_us: float
+    mean_us: float
+    p50_us: float
+    p90_us: float
+    p95_us: float
+    p99_us: float
+    p999_us: float
+    p9999_us: float
+    max_us: float
+    #: There were requests, and none had a response time.
+    is_untimed: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _Abandoned:
+    """Unanswered requests of one name whose users were stopped together: at the end of the load, or by a ramp-down."""
+
+    name: str
+    count: int
+    #: The longest wait.
+    waited_s: float
+    #: The part of that wait which lies within the load.
+    begin_s: float
+    end_s: float
+    is_final: bool
+
+
+class LatencyStore:
+    """Histograms of a whole run, per operation and second, merged from any number of processes.
+
+    `start_ns` and `end_ns`: when the load began and was told to end, as far as that is known (yet).
+    """
+
+    def __init__(self, clock: Reading | None = None, start_ns: int | None = None, end_ns: int | None = None) -> None:
+        """All times will be of the monotonic clock that `clock` is a reading of; by default this machine's."""
+        self._clock = clock or read_clock()
+        self.start_ns, self.end_ns = start_ns, end_ns
+        self._samples_ns: tuple[int, int] | None = None  # when the first was due, when the last ended
+        self._newest_s: int | None = None
+        self._blur_ns = 0  # how far seconds of other clocks lie beside ours
+        self._pages = Pages()
+        self._measured: LatencyStore | None = None
+        self._name_limit: RequestNames | None = None
+        # The sum over all seconds, kept up to date: a live view asks for it every second.
+        self._totals: dict[str, Total] = defaultdict(Total)
+        # Of requests that went unanswered: not in `_totals`, for those are what they are compared with.
+        self._unanswered: dict[str, Total] = {}
+        # By operation and the second in which their users were stopped: how many, and the longest wait in microseconds.
+        self._waits: dict[str, dict[int, tuple[int, int]]] = {}
+        # Successes without a response time. `_pages` and `_totals` count them too.
+        self._untimed_pages = Pages()
+        self._untimed_totals: Counter[str] = Counter()
+        #: What the processes know of themselves.
+        self.evidence = Evidence()
+        #: The series that are not requests. No other method counts them.
+        self.metrics = MetricStore()
+
+    @classmethod
+    def load(
+        cls,
+        run: RunDirectory,
+        on_damage: Callable[[Path], None] | None = None,
+        pause: Callable[[], None] | None = None,
+    ) -> "LatencyStore":
+        """Add up all processes' files of a run; a file cut off in its last record is read up to there.
+
+        The seconds are of the clock that the run itself was timed by, wherever and whenever it is read. A file that
+        holds something else is told to `on_damage` and read no further. Errors: RunDirectoryError without it.
+        `pause` is called after each delta.
+        """
+        load = _load_of_run(run)
+        store = cls(_clock_of(load), load.start_ns, load.end_ns)
+        if warm_ns := load.warm_up_end_ns:
+            store.end_warm_up(warm_ns)
+        paths = files_in(run, run.latency_dir, "*.msgpack")
+        for done, path in enumerate(paths):
+            with salvaging(run, path, RunDirectoryError):
+                try:
+                    for delta, share in _deltas_with_share(path):
+                        store.add(delta)
+                        advance(_READING, (done + share) / len(paths))
+                        if pause is not None:
+                            pause()
+                except (ValueError, TypeError, KeyError, AttributeError, IndexError, OverflowError) as error:
+                    if on_damage is None:
+                        raise RunDirectoryError(f"{path} is damaged: it contains invalid latency data") from error
+                    on_damage(path)
+        advance(_READING, 1.0)
+        return store
+
+    def add(self, delta: Delta) -> None:
+        """Add a recorder's delta. Errors: ValueError when it is not one."""
+        exact_ns = shift_ns(delta["clock"], self._clock)
+        shift_s = round(exact_ns / NS_PER_S)
+        self._blur_ns = max(self._blur_ns, abs(exact_ns - shift_s * NS_PER_S))
+        if span := delta.get("span"):
+            first_ns, last_ns = span
+            self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
+        self.evidence.add(delta.get("evidence", {}), shift_s)
+        self.metrics.add(delta.get("metrics", {}), shift_s)
+        if self._name_limit is None and "names" in delta:  # runs of earlier releases keep all their names
+            limit, protected = delta["names"]
+            self._name_limit = RequestNames(FLEET_FACTOR * int(limit), protected)
+        for name, seconds in delta["operations"].items():
+            operation = self._row_of(name)
+            for second, ((ok, failed, unknown, cancelled), response, service) in seconds.items():
+                at_s = int(second) + shift_s
+                self._newest_s = max(self._newest_s or at_s, at_s)
+                row = (ok, failed, unknown, cancelled), checked(response), checked(service)
+                self._totals[operation].add(row)
+                self._pages.add(operation, at_s, row)
+                if not span:  # written before there were spans
+                    self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
+        for name, seconds in delta.get("untimed", {}).items():
+            operation = self._row_of(name)
+            for second, count in seconds.items():
+                self._untimed_totals[operation] += count
+                self._untimed_pages.add(operation, int(second) + shift_s, ((count, 0, 0, 0), _NO_TIMES, _NO_TIMES))
+        for operation, seconds in delta.get("waits", {}).items():
+            for second, (response, service) in seconds.items():
+                waits = Histogram.unpack(response), Histogram.unpack(service)
+                self._add_waits(self._row_of(operation), int(second) + shift_s, *waits)
+        if self._measured is not None and not delta.get("warm_up"):
+            self._measured._name_limit = self._name_limit  # the same rows in both
+            self.measured().add({**delta, "evidence": {}})
+
+    def end_warm_up(self, at_ns: int) -> None:
+        """Start `measured`, which gets every further delta that is not marked as warm-up."""
+        self._measured = LatencyStore(self._clock, at_ns)
+
+    def measured(self) -> "LatencyStore":
+        """The run without the warm-up of --reset-stats: for figures and thresholds, never for correctness."""
+        if self._measured is None:
+            return self
+        self._measured.end_ns, self._measured.evidence = self.end_ns, self.evidence
+        return self._measured
+
+    def _row_of(self, operation: str) -> str:
+        """Each process limits its names, but a fleet's processes may all have different ones."""
+        if operation in self._totals:
+            return operation
+        evidence = self.evidence
+        row = operation = redact(operation)  # earlier releases recorded tokens in names
+        request_type, gap, name = row.partition(" ")
+        if self._name_limit is not None and gap:
+            others = OTHER_MESSAGES if operation in evidence.intervals else OTHER_NAMES
+            row = self._name_limit.operation(request_type, name, others)
+        for names in (evidence.heard, evidence.one_way, evidence.intervals, evidence.after_on_start):
+            if operation in names:
+                names.add(row)
+        if operation in evidence.roles:
+            evidence.note_role(row, evidence.roles[operation])
+        return row
+
+    def _add_waits(self, operation: str, at_s: int, response: Histogram, service: Histogram) -> None:
+        """Cancelled requests that had waited for long went unanswered: unknown, with that time."""
+        ordinary_us = self._totals[operation].histogram(RESPONSE).percentile_us(_ORDINARY_PERCENT)
+        response = response.above(max(ordinary_us, UNANSWERED_AFTER_US))
+        count = response.total
+        if not count:
+            return
+        row = (0, 0, count, -count), checked(response.pack()), checked(service.highest(count).pack())
+        self._pages.add(operation, at_s, row)
+        self._unanswered.setdefault(operation, Total()).add(row)
+        waits = self._waits.setdefault(operation, {})
+        earlier, longest_us = waits.get(at_s, (0, 0))
+        waits[at_s] = earlier + count, max(longest_us, response.max_us)
+
+    def _abandoned(self, end_s: float, operations: Iterable[str] | None = None) -> Iterator[_Abandoned]:
+        """The unanswered requests by the second in which their users were stopped. The load ended at `end_s`."""
+        for name in sorted(self._waits) if operations is None else operations:
+            for at_s, (count, longest_us) in self._waits.get(name, {}).items():
+                waited_s = longest_us / 1e6
+                begin_s = min(self._stopped_s(at_s, end_s) - waited_s, end_s)
+                yield _Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
+
+    def _stopped_s(self, second: int, end_s: float) -> float:
+        """Return by when the users that were stopped in this second had stopped.
+
+        With workers or --stop-timeout, that is after `end_s`, the end of the load.
+        """
+        return min(second + 1, max(end_s, (self._samples_ns or (0, 0))[1] / NS_PER_S))
+
+    def unanswered(self) -> dict[str, tuple[int, int]]:
+        """Operations that had requests waiting for long when their users were stopped: how many, and the longest wait
+        in microseconds."""
+        waits = {name: found.histogram(RESPONSE) for name, found in self._unanswered.items()}
+        return {name: (histogram.total, histogram.max_us) for name, histogram in sorted(waits.items())}
+
+    def operations(self) -> list[str]:
+        return sorted(self._totals)
+
+    def rows_in(self, role: Role) -> list[str]:
+        """Return the operations that have this role."""
+        return [name for name in self._totals if self.evidence.role_of(name) is role]
+
+    def count_in(self, role: Role, outcome: int, start_s: int | None = None) -> int:
+        """Count one outcome, such as `FAILED`, in the operations that have this role."""
+        return sum(self.outcomes(name, start_s)[outcome] for name in self.rows_in(role))
+
+    def final_refusals(self) -> Counter[int]:
+        """Count, by second, the failed connection attempts after which the server accepted no other.
+
+        While the load runs, a server that has accepted one before may only be restarting, and is left out.
+        """
+        found: Counter[int] = Counter()
+        for name in self.rows_in(Role.CONNECT):
+            ok, failed, *_ = self.outcomes(name)
+            if failed and (self.end_ns is not None or not ok):
+                for at_s, _, outcomes in reversed(list(self.counts_by_second(name))):
+                    if outcomes[OK]:
+                        break
+                    found[at_s] += outcomes[FAILED]
+        return found
+
+    def seconds(self, operation: str | None = None) -> list[int]:
+        """The monotonic seconds in which something ended, of one operation or of all."""
+        names = [operation] if operation is not None else self.operations()
+        return self._pages.seconds(names)
+
+    def newest_second(self) -> int | None:
+        """The last one in which something ended."""
+        return self._newest_s
+
+    def span(self) -> Span:
+        """From when to when the load ran; where nobody has told (yet), from its first sample, to its last one.
+
+        A load whose users all ended by themselves ends with them, although Locust idles until its run time is over.
+        """
+        end_ns, until_s = self.end_ns, self.evidence.users_until_s
+        if end_ns and until_s and self._samples_ns and (until_s + _USERS_GONE_AFTER_S) * NS_PER_S < end_ns:
+            end_ns = min(end_ns, max(until_s * NS_PER_S, self._samples_ns[1]))
+        return Span.of((self.start_ns, end_ns), self._samples_ns, self._blur_ns)
+
+    def histogram(
+        self,
+        operation: str | None = None,
+        kind: str = RESPONSE,
+        start_s: int | None = None,
+        end_s: int | None = None,
+    ) -> Histogram:
+        """All values of one operation (or of all) in seconds ``start_s <= second < end_s``."""
+        if start_s is None and end_s is None:
+            return merge([total.histogram(kind) for total in self._totals_of(operation)])
+        seconds = self._pages.by_second(self._names(operation), start_s, end_s)
+        return histogram_of((row for _, rows in seconds for row in rows), kind)
+
+    def outcomes(
+        self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None
+    ) -> tuple[int, int, int, int]:
+        """How many ended (ok, failed, unknown, cancelled)."""
+        if start_s is None and end_s is None:
+            return outcomes_of(total.outcomes for total in self._totals_of(operation))
+        seconds = self._pages.by_second(self._names(operation), start_s, end_s)
+        return outcomes_of(row[0] for _, rows in seconds for row in rows)
+
+    def _timed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> Histogram:
+        """Return the response times without the zeros that earlier releases stored for untimed events."""
+        times = self.histogram(operation, RESPONSE, start_s, end_s)
+        return times if times.min_us else replace(times.above(0), sum_us=times.sum_us)
+
+    def _untimed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
+        """Count the successes without a response time, such as sent or pushed messages. They are not responses."""
+        count = 0
+        for name in self._names(operation):
+            if recorded := self._untimed_totals[name]:
+                if start_s is not None or end_s is not None:
+                    seconds = self._untimed_pages.by_second([name], start_s, end_s)
+                    recorded = sum(row[0][OK] for _, rows in seconds for row in rows)
+                count += min(recorded, self.outcomes(name, start_s, end_s)[OK])
+            elif self.outcomes(name)[OK] > self._timed(name).total:  # earlier releases did not count them
+                count += max(0, self.outcomes(name, start_s, end_s)[OK] - self._timed(name, start_s, end_s).total)
+        return count
+
+    def _responses(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
+        """Count the successes that have a response time."""
+        return self.outcomes(operation, start_s, end_s)[OK] - self._untimed(operation, start_s, end_s)
+
+    def summary(
+        self,
+        operation: str | None = None,
+        kind: str = RESPONSE,
+        start_s: int | None = None,
+        end_s: int | None = None,
+    ) -> Summary:
+        """Counts, rate and percentiles of one operation (None: of all together) in a stretch of time.
+
+        The rate is over the given stretch, or over all the time that the load ran when none is given.
+        """
+        histogram = self.histogram(operation, kind, start_s, end_s)
+        ok, failed, unknown, cancelled = self.outcomes(operation, start_s, end_s)
+        span = self.span()
+        begin = span.begin_s if start_s is None else start_s
+        end = span.end_s if end_s is None else end_s
+        count = ok + failed + unknown
+        p50, p90, p95, p99, p999, p9999 = histogram.percentiles_us((50, 90, 95, 99, 99.9, 99.99))
+        return Summary(
+            operation=operation or "all",
+            count=count,
+            failed=failed,
+            unknown=unknown,
+            cancelled=cancelled,
+            rate=count / (end - begin) if end > begin else 0.0,
+            min_us=float(histogram.min_us) if histogram.total else 0.0,
+            mean_us=histogram.sum_us / histogram.total if histogram.total else 0.0,
+            p50_us=p50,
+            p90_us=p90,
+            p95_us=p95,
+            p99_us=p99,
+            p999_us=p999,
+            p9999_us=p9999,
+            max_us=float(histogram.max_us),
+            is_untimed=count > 0 and not histogram.total,
+        )
+
+    def by_second(
+        self, operation: str | None = None, kind: str = RESPONSE, start_s: int | None = None
+    ) -> Iterator[tuple[int, Histogram, tuple[int, int, int, int]]]:
+        """Each second in which something ended (from `start_s` on), in order: its histogram, and how many ended (ok,
+        failed, unknown, cancelled). One pass over the run, where asking for each by itself would be one pass each."""
+        for second, rows in self._pages.by_second(self._names(operation), start_s, None):
+            yield second, histogram_of(rows, kind), outcomes_of(row[0] for row in rows)
+
+    def counts_by_second(
+        self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None
+    ) -> Iterator[tuple[int, int, tuple[int, int, int, int]]]:
+        """As `by_second` and much quicker, with only the longest response time (us) in place of the histogram."""
+        for second, rows in self._pages.by_second(self._names(operation), start_s, end_s):
+            yield second, max([row[1][3] for row in rows]), outcomes_of([row[0] for row in rows])
+
+    def write_csv(self, path: Path) -> None:
+        """One row per operation and kind of time, latencies in microseconds."""
+        with path.open("w", newline="", encoding="utf-8") as file:
+            if rows := list(self._rows()):
+                write_csv(file, [rows[0].keys(), *(row.values() for row in rows)])
+
+    def write_json(self, path: Path) -> None:
+        """The rows of `write_csv` as a list of objects."""
+        path.write_text(json.dumps(list(self._rows()), indent=1) + "\n", encoding="utf-8")
+
+    def _rows(self) -> Iterator[dict[str, Any]]:
+        for operation in self.operations():
+            for kind in (RESPONSE, SERVICE):
+                values = asdict(self.summary(operation, kind))
+                del values["is_untimed"]
+                yield {"operation": values.pop("operation"), "time": kind, **values}
+
+    def _names(self, operation: str | None) -> list[str]:
+        """One operation, or those of "all": no connection attempts, and intervals only if users just listen."""
+        if operation is not None:
+            return [operation]
+        role_of, intervals = self.evidence.role_of, self.evidence.intervals
+        names = [name for name in self._totals if role_of(name) is not Role.CONNECT]
+        timed = [name for name in names if name not in intervals]
+        has_responses = any(
+            role_of(name) is Role.REQUEST or (role_of(name) is Role.PUSH and self.outcomes(name)[OK]) for name in timed
+        )
+        return timed if has_responses else names
+
+    def _totals_of(self, operation: str | None) -> list[Total]:
+        names = self._names(operation)
+        return [totals[name] for totals in (self._totals, self._unanswered) for name in names if name in totals]
+
+
+def read_deltas(path: Path) -> Iterator[Delta]:
+    """The deltas of one file; ends quietly at a record that was cut off."""
+    return (delta for delta, _ in _deltas_with_share(path))
+
+
+def _deltas_with_share(path: Path) -> Iterator[tuple[Delta, float]]:
+    """Each with the share of the file that has been read."""
+    with path.open("rb") as file:
+        size_bytes = path.stat().st_size
+        unpacker = msgpack.Unpacker(file, strict_map_key=False, max_buffer_size=1 << 26)
+        try:
+            for delta in unpacker:
+                yield delta, unpacker.tell() / max(size_bytes, unpacker.tell())  # it may still grow
+        except (msgpack.UnpackException, ValueError):
+            return
+
+
+def clock_of_run(run: RunDirectory) -> Reading | None:
+    """The clock that the run was timed by, as it was read at its start; None when the run does not say."""
+    return _clock_of(_load_of_run(run))
+
+
+def _load_of_run(run: RunDirectory) -> LoadInfo:
+    """The part `load` of run.json; empty if the file cannot be read."""
+    try:
+        return read_run_info(run).load
+    except (RunDirectoryError, OSError):
+        return LoadInfo()
+
+
+def _clock_of(load: LoadInfo) -> Reading | None:
+    return list(load.clock) if load.clock else None

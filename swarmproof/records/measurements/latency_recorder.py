@@ -1,0 +1,265 @@
+"""The hot path of a load generator: times go into histograms, and these into the process's file.
+
+`take` gives a *delta*, plain data that can be sent or written; `swarmproof.records.measurements.latency` adds deltas up.
+"""
+
+import time
+from collections import Counter
+from collections.abc import Generator, Iterator
+from pathlib import Path
+from typing import Any
+
+import msgpack
+import numpy as np
+
+from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.records.clock import read_clock
+from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, Ints, merge
+from swarmproof.records.storage.appending import Appender
+
+OK = 0
+FAILED = 1
+UNKNOWN = 2
+CANCELLED = 3
+OUTCOMES = (OK, FAILED, UNKNOWN, CANCELLED)
+
+RESPONSE = "response"
+SERVICE = "service"
+
+#: Histograms of one second (or of the whole run) that wait until they are merged: many at once cost less than each.
+_MERGE_AT = 16
+
+#: Of more seconds than this, those that are over are kept small: nobody takes them.
+_TAKEN_WITHIN = 10
+
+
+#: "clock": a reading; "operations": operation -> second -> [[ok, failed, unknown, cancelled], packed response, packed
+#: service]; "span": [when the first was due, when the last ended] in ns, None when nothing ended; where there are any,
+#: "waits": operation -> second -> [packed response, packed service] of the cancelled ones, until their users were
+#: stopped; "evidence": see `swarmproof.records.measurements.evidence`; "names": [limit, protected] of `RequestNames`;
+#: "metrics": see `MetricRecorder.take`; "untimed": operation -> second -> how many of its successes had no time.
+Delta = dict[str, Any]
+
+
+class LatencyRecorder:
+    """Records times of operations in this process. Not thread-safe; greenlets are fine."""
+
+    def __init__(self) -> None:
+        self._seconds: dict[str, dict[int, Second]] = {}
+        self._span: tuple[int, int] | None = None
+        self._waits: dict[str, dict[int, Waits]] = {}
+        self._untimed: dict[str, Counter[int]] = {}
+        #: The one that was recorded last: its operation and its response time.
+        self.newest: tuple[str, int] | None = None
+        #: When users are told to stop their waiting is over (ns); None while they are not.
+        self.stopped_ns: int | None = None
+
+    def record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int = OK) -> None:
+        """One ended operation; times are ``time.monotonic_ns()``."""
+        seconds = self._seconds.get(operation)
+        if seconds is None:
+            seconds = self._seconds[operation] = {}
+        number = return_ns // NS_PER_S
+        second = seconds.get(number)
+        if second is None:
+            if len(seconds) >= _TAKEN_WITHIN:
+                seconds[next(reversed(seconds))].compact()
+            second = seconds[number] = Second()
+        second.outcomes[outcome] += 1
+        self.newest = (operation, return_ns - intended_ns)
+        if outcome == CANCELLED:
+            intended_ns = return_ns
+        else:
+            second.add_one((return_ns - intended_ns) // NS_PER_US, (return_ns - call_ns) // NS_PER_US)
+        self._cover(intended_ns, return_ns)
+
+    def cancelled(self, operation: str, intended_ns: int, call_ns: int, now_ns: int) -> None:
+        """One whose user is stopped now, while it waits."""
+        self.record(operation, intended_ns, call_ns, now_ns, CANCELLED)
+        until_ns = now_ns if self.stopped_ns is None else min(now_ns, self.stopped_ns)
+        if until_ns > intended_ns:
+            waits = self._waits.setdefault(operation, {}).setdefault(now_ns // NS_PER_S, Waits())
+            waits.response.add((until_ns - intended_ns) // NS_PER_US)
+            waits.service.add((until_ns - min(call_ns, until_ns)) // NS_PER_US)
+
+    def fail_afterwards(self, operation: str, return_ns: int, now_ns: int) -> None:
+        """Correct a success recorded at `return_ns`, perhaps in an earlier delta: it failed now. Its time stays."""
+        self._seconds.setdefault(operation, {}).setdefault(return_ns // NS_PER_S, Second()).outcomes[OK] -= 1
+        self.record_untimed(operation, now_ns, FAILED)
+
+    def record_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
+        """One that ended, nobody knows how long after it began."""
+        second = self._seconds.setdefault(operation, {}).setdefault(return_ns // NS_PER_S, Second())
+        second.outcomes[outcome] += 1
+        if outcome == OK:
+            self._untimed.setdefault(operation, Counter())[return_ns // NS_PER_S] += 1
+        self._cover(return_ns, return_ns)
+
+    def record_runs(
+        self, operation: str, intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
+    ) -> None:
+        """Many operations that ended well: `counts[i]` of them (None: one) share the three times at `i`.
+
+        Folded at once: the caller has gathered them for a while.
+        """
+        for _ in self.record_runs_in_parts(operation, intended_ns, call_ns, return_ns, counts):
+            pass
+
+    def record_runs_in_parts(
+        self, operation: str, intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
+    ) -> Iterator[None]:
+        """The same in parts, between which the caller may do something else; recorded at the end, all at once."""
+        found = yield from _seconds_of(intended_ns, call_ns, return_ns, counts)
+        if not found:
+            return
+        seconds = self._seconds.setdefault(operation, {})
+        for number, count, response, service in found:
+            second = seconds.setdefault(number, Second())
+            second.outcomes[OK] += count
+            second.response.append(response)
+            second.service.append(service)
+        self._cover(int(intended_ns.min()), int(return_ns.max()))
+
+    def take(self) -> Delta:
+        """Everything since the last ``take`` as plain data (msgpack-able); empty ``operations`` when nothing."""
+        operations = {
+            operation: {second: bucket.pack() for second, bucket in seconds.items()}
+            for operation, seconds in self._seconds.items()
+        }
+        span, self._span = self._span, None
+        self._seconds = {}
+        delta: Delta = {"clock": read_clock(), "operations": operations, "span": span}
+        if self._untimed:
+            delta["untimed"] = {operation: dict(seconds) for operation, seconds in self._untimed.items()}
+            self._untimed = {}
+        if self._waits:
+            delta["waits"] = {
+                operation: {second: waits.pack() for second, waits in seconds.items()}
+                for operation, seconds in self._waits.items()
+            }
+            self._waits = {}
+        return delta
+
+    def reset(self) -> None:
+        self._seconds = {}
+        self._span = None
+        self._waits = {}
+        self._untimed = {}
+        self.stopped_ns = None
+
+    def _cover(self, first_ns: int, last_ns: int) -> None:
+        """A sample was due at `first_ns` (the earliest of several), one ended at `last_ns` (the latest)."""
+        if self._span is None or first_ns < self._span[0] or last_ns > self._span[1]:
+            self._span = joined(self._span, (first_ns, last_ns))
+
+
+def warm_up() -> None:
+    """Let numpy load what it loads when it is first used: some ten milliseconds, in which no reply would be read."""
+    scratch = LatencyRecorder()
+    now_ns = np.array([time.monotonic_ns()])
+    scratch.record_runs("", now_ns, now_ns, now_ns, None)
+    scratch.take()
+
+
+#: A second, how many ended well in it, their response and service times.
+_Found = list[tuple[int, int, Histogram, Histogram]]
+
+
+def _seconds_of(
+    intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
+) -> Generator[None, None, _Found]:
+    """Samples (each `counts` times, or once) by the seconds in which they ended; pauses between two histograms."""
+    response_us = (return_ns - intended_ns) // NS_PER_US
+    service_us = (return_ns - call_ns) // NS_PER_US
+    at_second = return_ns // NS_PER_S
+    found: _Found = []
+    for second in np.unique(at_second).tolist():
+        yield
+        chosen = at_second == second
+        weights = None if counts is None else counts[chosen]
+        number = int(chosen.sum()) if weights is None else int(weights.sum())
+        response = Histogram.of(response_us[chosen], weights)
+        yield
+        found.append((second, number, response, Histogram.of(service_us[chosen], weights)))
+    return found
+
+
+class LatencyLog:
+    """Appends deltas to a process's file as they are taken: what was recorded survives the process."""
+
+    def __init__(self, path: Path, process: str) -> None:
+        self._file = Appender(path)
+        self._process = process
+
+    def append(self, delta: Delta) -> None:
+        if delta["operations"] or "evidence" in delta or "metrics" in delta:
+            self._file.write(msgpack.packb(delta))
+
+    def close(self) -> None:
+        self._file.close()
+
+
+class Second:
+    """One operation in one second: how many ended how, and their histograms, merged when asked for."""
+
+    __slots__ = ("_one_by_one", "outcomes", "response", "service")
+
+    def __init__(self) -> None:
+        self.outcomes = [0, 0, 0, 0]
+        self.response: list[Histogram] = []
+        self.service: list[Histogram] = []
+        self._one_by_one: tuple[GrowingHistogram, GrowingHistogram] | None = None
+
+    def add_one(self, response_us: int, service_us: int) -> None:
+        if self._one_by_one is None:
+            self._one_by_one = GrowingHistogram(), GrowingHistogram()
+        response, service = self._one_by_one
+        response.add(response_us)
+        service.add(service_us)
+
+    def compact(self) -> None:
+        if self._one_by_one is not None:
+            response, service = self._one_by_one
+            self.response.append(response.histogram())
+            self.service.append(service.histogram())
+            self._one_by_one = None
+        self.response = [merge(self.response)]
+        self.service = [merge(self.service)]
+
+    def histogram(self, kind: str) -> Histogram:
+        if len(self.response) != 1 or self._one_by_one is not None:
+            self.compact()
+        found: list[Histogram] = getattr(self, kind)
+        return found[0]
+
+    def pack(self) -> list[Any]:
+        if self._one_by_one is not None and not self.response:
+            response, service = self._one_by_one
+            return [self.outcomes, response.pack(), service.pack()]
+        self.compact()
+        return [self.outcomes, self.response[0].pack(), self.service[0].pack()]
+
+    def add(self, outcomes: list[int], response: Histogram, service: Histogram) -> None:
+        for outcome in OUTCOMES:
+            self.outcomes[outcome] += outcomes[outcome]
+        self.response.append(response)
+        self.service.append(service)
+        if len(self.response) >= _MERGE_AT:
+            self.compact()
+
+
+class Waits:
+    """How long requests had waited that were cancelled in one second."""
+
+    __slots__ = ("response", "service")
+
+    def __init__(self) -> None:
+        self.response, self.service = GrowingHistogram(), GrowingHistogram()
+
+    def pack(self) -> list[Any]:
+        return [self.response.pack(), self.service.pack()]
+
+
+def joined(one: tuple[int, int] | None, other: tuple[int, int]) -> tuple[int, int]:
+    """From the earlier begin to the later end."""
+    return other if one is None else (min(one[0], other[0]), max(one[1], other[1]))

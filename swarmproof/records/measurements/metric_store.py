@@ -1,0 +1,171 @@
+"""The metrics of a run by name and second, merged from any number of processes. Times are in seconds.
+
+They are stored apart from the latencies, so no request total can include them. A group's failed and unfinished blocks
+count only against an upper limit: mixed in, quick failures would pass it, and left out, timeouts would.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final, cast
+
+import numpy as np
+
+from swarmproof.core.redaction import redact
+from swarmproof.records.measurements.distribution import Distribution, DistributionSum, checked
+from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
+from swarmproof.records.measurements.latency_pages import Pages, Row
+from swarmproof.records.measurements.metrics import (
+    BUILT_IN,
+    COMPLETE,
+    FAILED,
+    MAX_BUILT_IN_NAMES,
+    MAX_METRICS,
+    METRIC,
+    OF_SCRIPT,
+    TIME,
+    UNFINISHED,
+)
+
+_NOTHING: Final = Distribution().pack()
+#: A healthy block that the end of the load interrupts has hardly ever run for this multiple of the group's p99.
+_HUNG_FACTOR: Final = 2
+_KINDS: Final = (*OF_SCRIPT, *BUILT_IN)
+
+
+@dataclass(frozen=True, slots=True)
+class Values:
+    """What a metric measured in some seconds. Only a group has blocks that `failed` or were `unfinished`."""
+
+    complete: Distribution
+    #: The times of the failed and the unfinished blocks.
+    incomplete: Distribution
+    failed: int
+    unfinished: int
+
+    @classmethod
+    def merged(cls, parts: Sequence["Values"]) -> "Values":
+        return cls(
+            Distribution.merged(one.complete.pack() for one in parts),
+            Distribution.merged(one.incomplete.pack() for one in parts),
+            sum(one.failed for one in parts),
+            sum(one.unfinished for one in parts),
+        )
+
+    def above(self, limit: float) -> "Values":
+        """Return the longer times. The outcomes of the incomplete ones are not known."""
+        return Values(self.complete.above(limit), self.incomplete.above(limit), 0, 0)
+
+    def figure(self, which: str | float, *, is_upper_limit: bool = False) -> float | None:
+        """Return "mean", "min", "max" or a percentile of the complete values; None if there are none.
+
+        For an upper limit, the incomplete blocks that took longer than this figure count too. So a timeout or a hang
+        raises it, and a quick failure does not lower it.
+        """
+        if not self.complete.count:
+            return None
+        found = self.complete.figure(which)
+        if is_upper_limit and (slower := self.incomplete.above(found)).count:
+            return Distribution.merged([self.complete.pack(), slower.pack()]).figure(which)
+        return found
+
+
+@dataclass(slots=True)
+class MetricInfo:
+    """One name. `unit` is TIME, a script's label, or ""."""
+
+    name: str
+    unit: str
+    kind: str
+    #: Whether processes disagree about its unit or kind. Only the values that match the first were kept.
+    is_mixed: bool = False
+    #: All its values by outcome, kept up to date: a live view asks for them every second.
+    totals: tuple[DistributionSum, ...] = field(default_factory=lambda: tuple(DistributionSum() for _ in range(3)))
+    counts: list[int] = field(default_factory=lambda: [0, 0, 0])
+
+    @property
+    def is_time(self) -> bool:
+        return self.unit == TIME
+
+    def hung(self) -> Distribution:
+        """Return the times of the unfinished blocks that had run for much longer than complete ones take."""
+        complete = self.totals[COMPLETE].distribution()
+        usual_s = _HUNG_FACTOR * complete.percentile(99) if complete.count else 0.0
+        return self.totals[UNFINISHED].distribution().above(max(BLOCKED_AFTER_S, usual_s))
+
+    def values(self) -> Values:
+        """Return those of the whole run."""
+        complete, *others = (total.distribution() for total in self.totals)
+        incomplete = Distribution.merged(one.pack() for one in others if len(one.keys))
+        return Values(complete, incomplete, self.counts[FAILED], self.counts[UNFINISHED])
+
+
+class MetricStore:
+    """Adds up what `MetricRecorder.take` returns."""
+
+    def __init__(self) -> None:
+        self._infos: dict[str, MetricInfo] = {}
+        # A row has the counts by outcome, the complete values and the incomplete ones.
+        self._pages = Pages()
+        #: By kind, the values whose names were beyond the limit. Groups count as METRIC.
+        self.dropped: Counter[str] = Counter()
+        #: Names that thresholds mention, and of which values were dropped.
+        self.incomplete: set[str] = set()
+        #: The seconds [first, end) that have values; None without any.
+        self.extent: tuple[int, int] | None = None
+
+    def add(self, taken: Mapping[str, Any], shift_s: int = 0) -> None:
+        """Add one process's values, whose clock is `shift_s` behind. Errors: ValueError or TypeError if damaged."""
+        self.dropped.update({str(kind): int(count) for kind, count in taken.get("dropped", {}).items()})
+        self.incomplete.update(map(str, taken.get("incomplete", ())))
+        for name, unit, kind, outcome, seconds in taken.get("series", ()):
+            if not (isinstance(name, str) and isinstance(unit, str) and kind in _KINDS and outcome in range(3)):
+                raise ValueError("a metric has an invalid name, unit, kind or outcome")
+            info = self._infos.get(name) or self._infos.setdefault(redact(name), MetricInfo(redact(name), unit, kind))
+            if (info.unit, info.kind) != (unit, kind):
+                info.is_mixed = True
+                continue
+            for second, packed in seconds:
+                self._add(info, outcome, int(second) + shift_s, checked(packed))
+
+    def _add(self, info: MetricInfo, outcome: int, second: int, packed: Any) -> None:
+        counts = [0, 0, 0]
+        counts[outcome] = int(np.frombuffer(packed[1], "<u4").sum())
+        info.counts[outcome] += counts[outcome]
+        info.totals[outcome].add(packed)
+        row = (counts, packed, _NOTHING) if outcome == COMPLETE else (counts, _NOTHING, packed)
+        self._pages.add(info.name, second, cast(Row, row))
+        first, end = self.extent or (second, second)
+        self.extent = min(first, second), max(end, second + 1)
+
+    def get(self, name: str) -> MetricInfo | None:
+        return self._infos.get(name)
+
+    def all(self) -> list[MetricInfo]:
+        """Return the script's groups and metrics, then the built-in ones, by kind and name."""
+        return sorted(self._infos.values(), key=lambda one: (_KINDS.index(one.kind), one.name))
+
+    def values(self, name: str, stretches: Iterable[tuple[int, int]]) -> Values:
+        """Return the values of one name in these seconds [start, end)."""
+        complete, incomplete = DistributionSum(), DistributionSum()
+        failed = unfinished = 0
+        for start, end in stretches:
+            for _, rows in self._pages.by_second([name], start, end):
+                for counts, of_complete, of_incomplete in rows:
+                    complete.add(of_complete)
+                    incomplete.add(of_incomplete)
+                    failed, unfinished = failed + counts[FAILED], unfinished + counts[UNFINISHED]
+        return Values(complete.distribution(), incomplete.distribution(), failed, unfinished)
+
+    def has_dropped(self, info: MetricInfo) -> bool:
+        """Whether another process may have dropped values of this name."""
+        return bool(self.dropped[info.kind if info.kind in BUILT_IN else METRIC])
+
+    def notes(self) -> Iterator[str]:
+        """Yield a sentence about each kind of values that were not kept."""
+        for kind, count in sorted(self.dropped.items()):
+            names = f"{MAX_METRICS} metrics and groups" if kind == METRIC else f"{MAX_BUILT_IN_NAMES} '{kind}' metrics"
+            yield f"{count} values were dropped: a process keeps {names}, and those that thresholds name"
+        for info in self._infos.values():
+            if info.is_mixed:
+                yield f"the metric {info.name} was recorded with different units or kinds; only the first is shown"

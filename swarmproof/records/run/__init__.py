@@ -1,0 +1,1 @@
+"""Records of the run as a whole: run.json, faults, services, progress and observations."""

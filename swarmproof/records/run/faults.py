@@ -1,0 +1,138 @@
+"""What was done to the system under test, and what was seen to come of it: ``faults.jsonl``."""
+
+import json
+from dataclasses import asdict, dataclass, field, fields
+from typing import Any, Final, NamedTuple
+
+from swarmproof.core.redaction import redact_data
+from swarmproof.records.run.deploys import Deploy
+from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
+from swarmproof.records.storage.appending import append_text
+from swarmproof.records.storage.salvage import parsed_lines
+
+# The figures of a `link` fault with the toxic `status` or `replace`.
+_HTTP_STATUS: Final = "http_status"
+_HTTP_ANSWERED: Final = "http_answered"
+_HTTP_REPLACED: Final = "http_replaced"
+_HTTP_UNSAFE: Final = "http_unsafe"
+_HTTP_PASSED: Final = "http_passed"
+_HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
+# The figure of a disk fault: how many files its nodes were writing outside their data folders.
+_FILES_ELSEWHERE: Final = "files_elsewhere"
+# The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.
+_QUIET_FROM_S: Final = "quiet_from_s"
+_QUIET_UNTIL_S: Final = "quiet_until_s"
+#: The kinds that act on connections or packets.
+_NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
+
+
+@dataclass(slots=True)
+class FaultRecord:
+    """One fault. ``*_ns`` are monotonic; ``elapsed_s`` counts from the start of the load.
+
+    ``how`` is what the kind was told beside its target: toxics and options, as ``latency=60ms``.
+    ``was_checked`` is false for a command of the user's that took effect as far as anybody knows: nobody looked.
+    ``figures`` holds seconds by name: ``detection_s``, ``new_leader_s``, ``first_ack_s``, ``recovery_s`` ...
+    ``not_recovered`` lists the request names that were not seen to work again, once the run is over.
+    ``is_deadly`` is true for a kind that ends a node, which may lose recent writes; older runs do not record it.
+    ``deploy`` is stored only for a restart with a new version or a migration, and for a controller's rollout.
+    """
+
+    id: int
+    kind: str
+    target: str
+    chosen: str = ""
+    why: str = ""
+    requested_ns: int = 0
+    elapsed_s: float = 0.0
+    observed: str = ""
+    took_effect: bool = False
+    effect_ns: int | None = None
+    healed_ns: int | None = None
+    before: dict[str, Any] = field(default_factory=dict)
+    after: dict[str, Any] = field(default_factory=dict)
+    figures: dict[str, float | None] = field(default_factory=dict)
+    error: str = ""
+    how: str = ""
+    was_checked: bool = True
+    not_recovered: list[str] = field(default_factory=list)
+    is_deadly: bool = False
+    deploy: Deploy | None = None
+
+    @property
+    def _error_line(self) -> str:
+        """`error` for use in a sentence. It may have further lines, with events or the end of a log."""
+        return "; ".join(filter(None, map(str.strip, self.error.splitlines()))).replace(":; ", ": ")
+
+
+class FaultPeriod(NamedTuple):
+    """When a fault that took effect was active."""
+
+    title: str
+    requested_ns: int
+    effect_ns: int
+    healed_ns: int | None
+
+    @classmethod
+    def of(cls, fault: FaultRecord) -> "FaultPeriod":
+        title = f"{fault.kind} {fault.chosen or fault.target}"
+        return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
+
+
+class _InjectedStatus(NamedTuple):
+    """A status that clients got from a fault. `replaced` counts the replies that it took the place of."""
+
+    status: int
+    replaced: int
+    from_ns: int
+    to_ns: int | None
+
+    @classmethod
+    def all_of(cls, faults: "list[FaultRecord]") -> "list[_InjectedStatus]":
+        """Also of a fault without a recorded effect: it may have acted in its last moment."""
+        return [
+            cls(int(status), int(one.figures.get(_HTTP_REPLACED) or 0), one.requested_ns, one.healed_ns)
+            for one in faults
+            if (status := one.figures.get(_HTTP_STATUS))
+            and (one.figures.get(_HTTP_ANSWERED) or one.figures.get(_HTTP_REPLACED))
+        ]
+
+    def overlaps(self, call_ns: int, end_ns: int) -> bool:
+        return end_ns >= self.from_ns and (self.to_ns is None or call_ns <= self.to_ns)
+
+
+def append_fault(run: RunDirectory, record: FaultRecord) -> None:
+    """Add the present state of a fault; the last line of an id holds."""
+    values = {key: value for key, value in asdict(record).items() if key != "deploy" or value}
+    append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(values)) + "\n")
+
+
+def read_faults(run: RunDirectory) -> list[FaultRecord]:
+    """The faults of a run by time, each in its last recorded state; damaged lines are skipped."""
+    latest = {record.id: record for record in parsed_lines(run, run.file(FAULTS_JSONL), _record_in)}
+    return sorted(latest.values(), key=lambda record: (record.requested_ns, record.id))
+
+
+def _record_in(line: str) -> FaultRecord | None:
+    """The fault of a line, None for one that holds something else: readers rely on the types."""
+    try:
+        values = redact_data(json.loads(line))
+        record = FaultRecord(**{item.name: values[item.name] for item in fields(FaultRecord) if item.name in values})
+        record.deploy = None if record.deploy is None else Deploy.from_json(record.deploy)
+    except (ValueError, TypeError, KeyError, RecursionError):
+        return None
+    texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)
+    times = (record.id, record.requested_ns, record.effect_ns, record.healed_ns)
+    tables = (record.before, record.after, record.figures)
+    flags = (record.took_effect, record.was_checked, record.is_deadly)
+    numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))
+    fit = (
+        all(isinstance(text, str) for text in texts)
+        and all(isinstance(time, int) for time in times if time is not None)
+        and isinstance(record.not_recovered, list)
+        and all(isinstance(name, str) for name in record.not_recovered)
+        and all(isinstance(flag, bool) for flag in flags)
+        and all(isinstance(table, dict) for table in tables)
+        and all(isinstance(number, int | float) for number in numbers if number is not None)
+    )
+    return record if fit and record.id is not None and record.requested_ns is not None else None

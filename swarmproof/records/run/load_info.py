@@ -1,0 +1,190 @@
+"""The part `load` of run.json, which Locust's master or only process writes.
+
+Times that end in `_ns` are of the monotonic clock; `start_time` and `end_time` are seconds since the epoch.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from swarmproof.records.storage.json_record import EMPTY, NULL, JsonRecord
+
+_GENERATOR_FIGURES: Final = (
+    *("hub_lag_max_s", "unread_p99_s", "unread_max_s", "generator_cpu_share", "generator_advice"),
+    *("due", "issued", "unissued", "unreported_requests", "unsalvaged_requests_about", "lost_arrivals_about"),
+    *("clocks", "little", "generator_throttled_share"),
+)
+
+
+class WorkerClock(JsonRecord):
+    """The offset of a worker's clock from the master's, and how wrong that estimate may be."""
+
+    offset_s: float = 0.0
+    error_s: float = 0.0
+    #: Whether the worker is on the master's machine.
+    shared: bool = False
+
+
+class CrossCheck(JsonRecord):
+    """The cross-check of a closed load: rate × (response time + think time) must equal the number of lanes."""
+
+    #: None if the run was too short to decide.
+    holds: bool | None = NULL
+    #: Users × `--depth`, and the same number as the measurements imply it.
+    lanes: float = 0.0
+    found: float | None = None
+    rate: float = 0.0
+    response_ms: float = 0.0
+    think_ms: float = 0.0
+    seconds: float = 0.0
+    text: str = ""
+
+
+class Waiting(JsonRecord):
+    """The requests of one name that had no reply when the users were stopped."""
+
+    count: int = 0
+    longest_s: float = 0.0
+
+
+class Unanswered(JsonRecord):
+    """All requests that had no reply when the users were stopped."""
+
+    count: int = 0
+    longest_s: float = 0.0
+    operations: Mapping[str, Waiting] = EMPTY
+
+
+class RequestError(JsonRecord):
+    """A row of Locust's table of failed requests."""
+
+    #: As the locustfile passed them to Locust's `request` event, which accepts any value.
+    type: Any = NULL
+    operation: Any = NULL
+    error: str = ""
+    count: int | None = None
+
+
+class UserError(JsonRecord):
+    """An exception that the locustfile raised `count` times at one line."""
+
+    task: str = ""
+    line: str = ""
+    exception: str = ""
+    #: Whether it was a failed `assert`.
+    is_check: bool = False
+    #: Whether the assert failed after its user had reconnected without the requests of `on_start`.
+    lacks_setup: bool = False
+    message: str = ""
+    count: int | None = None
+
+
+class UsedUpFeed(JsonRecord):
+    """A feed that ran out of rows."""
+
+    file: str = ""
+    rows: int = 0
+
+
+class LocustExit(JsonRecord):
+    """The exit code that Locust or the locustfile chose for a test without a supervisor."""
+
+    code: int = 0
+    reason: str = ""
+    #: Whether a nonzero `code` is kept when the verdict has a nonzero one too.
+    has_priority: bool = False
+
+
+class LoadInfo(JsonRecord):
+    """What load was asked for, and whether the generator delivered it."""
+
+    # Written when the load starts.
+    locustfile: str = ""
+    users: float | None = NULL
+    spawn_rate: float | None = NULL
+    host: str | None = NULL
+    #: "master" or "standalone".
+    role: str = ""
+    start_ns: int | None = None
+    start_time: float | None = None
+    #: The monotonic and the wall clock at one moment, in nanoseconds.
+    clock: tuple[int, int] | None = None
+    #: `--rate`; "" in a closed load.
+    rate: str = ""
+    #: What `rate` and the counts of arrivals count: "requests" or "tasks". Earlier releases had only requests.
+    rate_counts: str = "requests"
+    #: The user classes that kept their own pace in an open load.
+    unscheduled_classes: Sequence[str] = ()
+    versions: Mapping[str, str] = EMPTY
+    arguments: Sequence[str] = ()
+    run_time_s: float | None = NULL
+    #: With `--reset-stats`: when all users were running.
+    warm_up_end_ns: int | None = None
+
+    # Written when it ends.
+    end_ns: int | None = None
+    end_time: float | None = None
+    #: The missed threshold that ended the load early.
+    aborted: str = ""
+    ended_by_script: bool = False
+    #: Why a worker could not reach the targets.
+    unreachable: str = ""
+    #: The exit code that the locustfile set; Locust passes any value on to `sys.exit`.
+    chosen_exit_code: Any = None
+    locust_exit: LocustExit | None = None
+
+    # Workers.
+    lost_workers: Sequence[str] = ()
+    returned_workers: Sequence[str] = ()
+    #: Lost workers whose last operations are in no file of the run.
+    unsalvaged_workers: Sequence[str] = ()
+    #: Requests of lost workers that are in the records but not in Locust's table; None if that is unknown.
+    unreported_requests: int | None = NULL
+    unsalvaged_requests_about: int | None = None
+    clocks: Mapping[str, WorkerClock] | None = None
+
+    # Arrivals of an open load.
+    due: int | None = None
+    due_tolerance: int | None = None
+    issued: int | None = None
+    dropped: int | None = None
+    unissued: int | None = None
+    lost_arrivals_about: int | None = None
+    #: Started tasks that reported no request, if the rate counts tasks.
+    tasks_without_request: int | None = None
+
+    # The generator's health. `hub_lag`: how late its event loop woke up. `unread`: how long replies waited for it.
+    hub_lag_p99_s: float | None = None
+    hub_lag_max_s: float | None = None
+    unread_p99_s: float | None = None
+    unread_max_s: float | None = None
+    generator_cpu_share: float | None = None
+    #: The share of its time for which a worker was stopped by its pod's CPU limit.
+    generator_throttled_share: float | None = None
+    generator_advice: str | None = None
+    #: The seconds of the monotonic clock in which it was overloaded.
+    lagged_seconds: Sequence[int] = ()
+    #: With `--receive-times kernel`: whether the kernel timestamped the replies.
+    kernel_times: bool | None = None
+    little: CrossCheck | None = None
+    #: How many users never ran, by reason.
+    idle_users: Mapping[str, int] = EMPTY
+    #: How often the machine had no port or descriptor left, by resource.
+    refused_by_this_machine: Mapping[str, int] = EMPTY
+
+    # Requests and the locustfile.
+    #: The first of the paths that workers in pods looked for and had not been sent, and of those that they wrote.
+    unsent_files: Sequence[str] = ()
+    unfetched_files: Sequence[str] = ()
+    errors: Sequence[RequestError] = ()
+    user_errors: Sequence[UserError] = ()
+    unanswered: Unanswered = Unanswered()
+    used_up_feeds: Sequence[UsedUpFeed] = ()
+
+    @property
+    def is_open(self) -> bool:
+        """Whether requests arrived on a schedule instead of following the previous reply."""
+        return bool(self.rate or self.due)
+
+    def generator_figures(self) -> dict[str, Any]:
+        """Return the stored figures that show whether the generator kept up, as evidence for the verdict."""
+        return {key: self._object[key] for key in _GENERATOR_FIGURES if key in self._object}

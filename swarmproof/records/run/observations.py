@@ -1,0 +1,74 @@
+"""Abnormal things that a run observed. `swarmproof.judge.observations.rules` decides what each kind means for the verdict.
+
+Whoever notices one reports it in one of three ways:
+
+    a process with users        recorder.evidence.observe(kind, subject, text)    counted by the second
+    the supervisor or master    append_observation(run, Observation(...))         observations.jsonl
+    a check                     Check(..., observations=(Observation(...),))      derived from other records
+"""
+
+import json
+import threading
+from dataclasses import asdict, dataclass
+from typing import Final
+
+from swarmproof.core.redaction import redact
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.storage.appending import append_text
+from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT
+
+DAMAGED_RECORDS: Final = "damaged records"
+
+_writing = threading.Lock()
+
+
+@dataclass(frozen=True, slots=True)
+class Observation:
+    """One abnormal event or period, or `count` like ones."""
+
+    #: A key of `judge.observations.rules.RULES`. Any other kind makes the run UNKNOWN.
+    kind: str
+    #: What it concerns, as a tolerance names it: a request name, a service, a ledger or a file.
+    subject: str
+    #: A clause that names the subject, without the time or the count: "worker was restarted".
+    text: str
+    #: Its period on the monotonic clock. Without one, no fault can explain it.
+    from_ns: int | None = None
+    to_ns: int | None = None
+    count: int = 1
+    #: The name of the pod that it concerns, if any. A subject keeps its name when its pod is replaced.
+    pod: str = ""
+
+
+def append_observation(run: RunDirectory, observation: Observation) -> None:
+    """Add a line to observations.jsonl. Any thread may call it."""
+    values = asdict(observation) | {"subject": redact(observation.subject), "text": redact(observation.text)}
+    if pod := values.pop("pod"):
+        values["pod"] = redact(pod)
+    with _writing:
+        append_text(run.file(OBSERVATIONS_FORMAT.files), json.dumps(OBSERVATIONS_FORMAT.stamp(values)) + "\n")
+
+
+def read_observations(run: RunDirectory) -> list[Observation]:
+    """Read observations.jsonl. A line that cannot be read becomes an observation itself. Errors: OSError."""
+    try:
+        lines = run.file(OBSERVATIONS_FORMAT.files).read_bytes().splitlines()
+    except FileNotFoundError:
+        return []
+    name = OBSERVATIONS_FORMAT.files
+    return [_parse(line) or Observation(DAMAGED_RECORDS, name, f"a line of {name} is damaged") for line in lines]
+
+
+def _parse(line: bytes) -> Observation | None:
+    try:
+        values = json.loads(line)
+        kind, subject, text = (values[name] for name in ("kind", "subject", "text"))
+        from_ns, to_ns, count = (values[name] for name in ("from_ns", "to_ns", "count"))
+        pod = values.get("pod", "")
+    except (ValueError, TypeError, KeyError, RecursionError):
+        return None
+    has_texts = all(isinstance(one, str) for one in (kind, subject, text, pod))
+    has_times = all(one is None or (type(one) is int and abs(one) < 2**63) for one in (from_ns, to_ns))
+    if not (has_texts and has_times and type(count) is int):
+        return None
+    return Observation(kind, redact(subject), redact(text), from_ns, to_ns, count, pod)

@@ -1,0 +1,71 @@
+"""One line a second from the load generator's master: ``progress.jsonl``, read live by whoever shows it."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
+from swarmproof.records.storage.appending import Appender
+from swarmproof.records.storage.salvage import note_damage
+
+
+class ProgressWriter:
+    """Appends one JSON object a line; each line is complete before it can be read."""
+
+    def __init__(self, run: RunDirectory) -> None:
+        # The supervisor takes a long silence for the end of the test, so this writer goes on after an error.
+        self._file = Appender(run.file(PROGRESS_JSONL), resumes=True)
+
+    def write(self, line: dict[str, Any]) -> None:
+        self._file.write(json.dumps(line).encode() + b"\n")
+
+    def close(self) -> None:
+        self._file.close()
+
+
+class ProgressReader:
+    """Reads what has been added since the last call; a file that does not exist yet has no lines.
+
+    Lines that hold no JSON object are left out: whoever wrote them was not the load generator.
+    """
+
+    def __init__(self, run: RunDirectory) -> None:
+        self._path: Path = run.file(PROGRESS_JSONL)
+        self._offset = 0
+
+    def read_new(self) -> list[dict[str, Any]]:
+        try:
+            with self._path.open("rb") as file:
+                file.seek(self._offset)
+                data = file.read()
+        except FileNotFoundError:
+            return []
+        end = data.rfind(b"\n") + 1
+        self._offset += end
+        return [line for text in data[:end].splitlines() if (line := _object_in(text)) is not None]
+
+
+def read_totals(run: RunDirectory) -> list[dict[str, Any]]:
+    """All lines. Only the last keeps its figures per operation, which take hundreds of megabytes in a long run."""
+    lines: list[dict[str, Any]] = []
+    try:
+        with run.file(PROGRESS_JSONL).open("rb") as file:
+            for text in file:
+                if text.endswith(b"\n") and (line := _object_in(text)) is not None:
+                    if lines:
+                        lines[-1].pop("operations", None)
+                    lines.append({sys.intern(key): value for key, value in line.items()})
+                else:
+                    note_damage(run, run.file(PROGRESS_JSONL), f"is damaged after line {len(lines)}")
+    except FileNotFoundError:
+        pass
+    return lines
+
+
+def _object_in(text: bytes) -> dict[str, Any] | None:
+    try:
+        value = json.loads(text)
+    except (ValueError, RecursionError):
+        return None
+    return value if isinstance(value, dict) else None

@@ -1,0 +1,328 @@
+"""run.json: what was run, where and with what result. Only this module and `load_info` know its keys.
+
+The supervisor writes `RunInfo`, and Locust's master its part `load`; they take turns. A writer passes a record with
+only the fields that it sets, and all other keys stay:
+
+    update_run_info(run, RunInfo(interrupted=True))
+    read_run_info(run).load.lost_workers
+
+A value of the wrong type reads as the field's default and is listed in `damaged`. The judge then gives no VALID.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any
+
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.storage.formats import RUN_FORMAT
+from swarmproof.records.storage.json_record import ANY_SIZE, EMPTY, NULL, JsonRecord
+from swarmproof.records.storage.locking import locked
+
+
+class Machine(JsonRecord):
+    """The machine that the supervisor ran on."""
+
+    name: str = ""
+    system: str = ""
+    machine: str = ""
+    cpus: int | None = NULL
+
+
+class Origin(JsonRecord):
+    """What `swarmproof shrink` needs besides the plan to repeat the run."""
+
+    #: The plan or locustfile, and the folder that its relative paths start from.
+    file: str | None = NULL
+    folder: str | None = NULL
+    cwd: str | None = None
+    #: The user classes and Locust's options on the command line.
+    classes: Sequence[str] = ()
+    passed: Sequence[str] = ()
+
+
+class PlannedTarget(JsonRecord):
+    """A `[[target]]` of the stored plan. Its other keys depend on the kind."""
+
+    name: str | None = NULL
+    kind: str = ""
+    ready: Any = NULL
+    ports: Any = NULL
+
+
+class PlannedLoad(JsonRecord):
+    """The `[load]` of the stored plan."""
+
+    locustfile: str = ""
+    workers: int = 0
+    kubernetes: Mapping[str, Any] | None = NULL
+
+
+class StoredPlan(JsonRecord):
+    """The plan with all defaults and overrides. Only keys that are read without the plan's schema are declared."""
+
+    title: str | None = None
+    claims: str | None = NULL
+    target: Sequence[PlannedTarget] = ()
+    load: PlannedLoad = PlannedLoad()
+    fault: Sequence[Mapping[str, Any]] = ()
+    thresholds: Mapping[str, str] = EMPTY
+
+
+class MemberInfo(JsonRecord):
+    """A process or container of a target."""
+
+    name: str = "?"
+    command: Sequence[str] = ()
+    pid: int | None = NULL
+
+
+class AdviceInfo(JsonRecord):
+    """A setting of a store that prevents one kind of finding; `targets.stores.advice.Advice` explains the fields."""
+
+    setting: str | None = None
+    page: str = ""
+    best_effort: bool = False
+    in_force: bool = False
+    documented: str = ""
+    known_bug_with: Sequence[str] = ()
+
+
+class TargetInfo(JsonRecord):
+    """A service or cluster that the supervisor started."""
+
+    name: str = "?"
+    kind: str = ""
+    address: str = ""
+    #: How long it took to become ready.
+    start_s: float | None = None
+    #: The first word of its clients' request names; "" if unknown, and None in runs that did not record it.
+    protocol: str | None = None
+    cluster: bool = False
+    #: Whether it ran in network namespaces.
+    packet_network: bool = False
+    depends_on: Sequence[str] = ()
+    #: Whether `[load] env` refers to it.
+    in_load_env: bool = False
+    #: For a target elsewhere, such as a Kubernetes workload: the addresses that lead straight to it.
+    entrances: Sequence[str] | None = None
+    #: The entrances that also lead to other pods, each with a clause about the Service that balances connections
+    #: between them, or with "" if the rules of an Ingress decide.
+    shared_entrances: Mapping[str, str] = EMPTY
+    #: For a compose service: the addresses that its file publishes, which the run redirects to it.
+    published: Sequence[str] = ()
+    #: For a compose project: a clause for each folder that its services share, but that the run has separated.
+    split_folders: Sequence[str] = ()
+    #: For pods, whose load is not measured: the setting that may leave some of them idle, or "".
+    uneven_load: str | None = None
+    members: Sequence[MemberInfo] = ()
+    #: The store's names for the operations of a history, such as "INSERT" for "append".
+    words: Mapping[str, str] = EMPTY
+    #: By kind of finding.
+    advice: Mapping[str, AdviceInfo] = EMPTY
+
+
+class PlannedFault(JsonRecord):
+    """An entry of the fault schedule; `fault` describes it in words."""
+
+    id: int | None = None
+    due_s: float | None = None
+    fault: str = ""
+
+
+class EvidenceBounds(JsonRecord):
+    """The plan's `[evidence]`; None where the check's default applies."""
+
+    recovery_within_s: Annotated[float, ANY_SIZE] | None = None
+    writes_before_kill: Annotated[float, ANY_SIZE] | None = None
+
+
+class FinalRead(JsonRecord):
+    """How far the final reads of one store got."""
+
+    #: How many keys were to be read, and how many of them each node answered.
+    keys: int | None = None
+    nodes: Mapping[str, int] = EMPTY
+    #: Replicas that had not caught up, and the numbers of the nodes whose answers may come from them.
+    late: Sequence[str] = ()
+    outdated_nodes: Sequence[int] = ()
+    #: If a late node said that it leads: all nodes that did, the one with the highest term first.
+    leaders: Sequence[str] = ()
+    #: Nodes that were left out, with the reason.
+    unread: Mapping[str, str] = EMPTY
+    #: The plan's name for each node number of the history, unless they are n1, n2, ... of one cluster.
+    node_names: Mapping[str, str] = EMPTY
+    #: Workloads in which another cluster was given the same keys.
+    shared_workloads: Sequence[str] = ()
+    #: Why the reads did not complete.
+    problem: str | None = None
+
+    def why_late(self, node: str) -> str:
+        """Complete a sentence that begins with a late node. A leader has nobody to catch up with."""
+        if node not in self.leaders:
+            return "had not caught up before the final reads"
+        newest, *others = self.leaders
+        if node != newest:
+            return f"still said that it leads, as did {newest} (possibly a split brain)"
+        also = f", and {' and '.join(others)} also claimed to lead" if others else ""
+        return f"led the highest term but was behind other nodes{also} (possibly a split brain)"
+
+
+class InvariantOutcome(JsonRecord):
+    """The result of one `@invariant`; `records.run.invariants` has the outcomes."""
+
+    name: str = "?"
+    outcome: str = ""
+    message: str = "its record is damaged"
+
+
+class Action(JsonRecord):
+    """Something that the supervisor did to a target besides the faults, such as promoting a replica."""
+
+    at_ns: int = 0
+    what: str = ""
+
+
+class LocustSettings(JsonRecord):
+    """The settings from Locust's configuration files and variables that applied, and those that the plan overrode."""
+
+    applied: Sequence[str] = ()
+    ignored: Sequence[str] = ()
+
+
+class Spread(JsonRecord):
+    """One column of outages.csv over the `count` faults that have a value in it."""
+
+    min: float | None = None
+    median: float | None = None
+    max: float | None = None
+    count: float | None = None
+    #: How many of the values are only known to a whole second.
+    whole_seconds: float | None = None
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all four figures can be read."""
+        return None not in (self.min, self.median, self.max, self.count) and not self.damaged
+
+
+class RunInfo(JsonRecord):
+    """All of run.json. Under plain `locust` it has little besides `load`. An export's header has some of its keys."""
+
+    # Written by the supervisor when the targets are ready.
+    name: str = ""
+    title: str = ""
+    #: A text is the name of a built-in plan.
+    plan: StoredPlan | str = StoredPlan()
+    #: The plan as it was written, without secrets.
+    plan_text: str | None = NULL
+    arguments: Sequence[str] = ()
+    seed: Annotated[int, ANY_SIZE] | None = None
+    versions: Mapping[str, str] = EMPTY
+    host: Machine | str = Machine()
+    start_ns: int | None = None
+    start_time: float | None = None
+    targets: Sequence[TargetInfo] = ()
+    planned_faults: int | None = None
+    schedule: Sequence[PlannedFault] | None = None
+    claims: str | None = NULL
+    #: Whether `claims` is the user's and not the default; None in runs that did not record it.
+    claims_stated: bool | None = None
+    #: What this run cannot check.
+    limits: Sequence[str] = ()
+    #: Those of the plan and of `--threshold`.
+    thresholds: Mapping[str, str] = EMPTY
+    #: The tolerances of the plan and of `--tolerate`, as written.
+    tolerate: Sequence[str] = ()
+    evidence: EvidenceBounds = EvidenceBounds()
+    origin: Origin = Origin()
+
+    # Written by Locust's master.
+    #: Whether the run writes records.json when it finishes; earlier releases did not.
+    lists_records: bool = False
+    load: LoadInfo = LoadInfo()
+    invariants: Sequence[InvariantOutcome] = ()
+    #: The check `thresholds` as verdict.json would have it.
+    threshold_results: Mapping[str, Any] = EMPTY
+
+    # Written after the load.
+    end_ns: int | None = None
+    end_time: float | None = None
+    #: Whether the user ended the load early.
+    interrupted: bool = False
+    #: By the name of the store or cluster.
+    final_reads: Mapping[str, FinalRead] = EMPTY
+    #: None if no supervisor watched the processes to the end.
+    unexpected_deaths: Sequence[str] | None = None
+    actions: Sequence[Action] = ()
+    harness_problems: Sequence[str] = ()
+    locust_settings: LocustSettings = LocustSettings()
+    #: By the name of the column.
+    recovery: Mapping[str, Spread] = EMPTY
+    exit: int | None = None
+
+    # Only in the header of an export.
+    workloads: Sequence[str] = ()
+    #: How many operations follow, so that a truncated file is noticed.
+    operations: int | None = None
+    #: The damaged files of the exported run, each with what is wrong.
+    damaged_files: Mapping[str, str] = EMPTY
+
+    @property
+    def stored_plan(self) -> StoredPlan:
+        """The plan's contents; empty if the run has none."""
+        return self.plan if isinstance(self.plan, StoredPlan) else StoredPlan()
+
+    @property
+    def all_thresholds(self) -> Mapping[str, str]:
+        """The thresholds that the run must meet."""
+        return self.thresholds or self.stored_plan.thresholds
+
+    @property
+    def zero_ns(self) -> int | None:
+        """The moment that texts and charts count seconds from: the start of the load, else that of the run."""
+        start_ns = self.load.start_ns
+        return self.start_ns if start_ns is None else start_ns
+
+    @property
+    def is_before_stated_claims(self) -> bool:
+        """Whether it is a supervised run of a release that did not record `claims_stated`."""
+        return "plan" in self._object and self.claims_stated is None
+
+    def setup(self) -> dict[str, Any]:
+        """Return the stored values that two runs of one experiment should have in common, by key."""
+        return {key: self._object.get(key) for key in ("name", "seed", "plan", "versions", "host")}
+
+    def only_final_reads(self) -> "RunInfo":
+        """Return a record with `final_reads` as it is stored, damaged or not, and nothing else."""
+        return RunInfo.from_json({key: value for key, value in self._object.items() if key == "final_reads"})
+
+
+def read_run_info(run: RunDirectory) -> RunInfo:
+    """Read run.json; the record is empty if there is no such file. Errors: RunDirectoryError, OSError."""
+    found = run.read_json(RUN_JSON)
+    RUN_FORMAT.check(found, run.file(RUN_JSON))
+    if not isinstance(found, dict | None):
+        raise RunDirectoryError(f"{run.file(RUN_JSON)} does not contain a JSON object")
+    return RunInfo.from_json(found or {})
+
+
+def write_run_info(run: RunDirectory, info: RunInfo) -> None:
+    """Create or replace run.json, without secrets. Errors: OSError."""
+    run.write_json(RUN_JSON, info.to_json())
+
+
+def update_run_info(run: RunDirectory, changes: RunInfo) -> RunInfo:
+    """Store the fields that `changes` has, and return the whole. Errors: RunDirectoryError, OSError."""
+    with locked(run.path):
+        info = read_run_info(run) | changes
+        write_run_info(run, info)
+    return info
+
+
+def update_load_info(run: RunDirectory, changes: LoadInfo) -> LoadInfo:
+    """Store in `load` the fields that `changes` has, and return all of `load`. Errors: RunDirectoryError, OSError."""
+    with locked(run.path):
+        info = read_run_info(run)
+        load = info.load | changes
+        write_run_info(run, info | RunInfo(load=load))
+    return load

@@ -1,0 +1,1 @@
+"""Follows calls, streams and groups while they are in progress, until they can be recorded."""

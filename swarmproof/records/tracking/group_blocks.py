@@ -1,0 +1,64 @@
+"""The clock of a group's block. Under a rate it includes late starts, but not the generator's waits for due times."""
+
+from time import monotonic_ns
+from typing import Any, Final
+
+from gevent import getcurrent
+
+from swarmproof.records.tracking.stream_life import last_data_ns
+
+#: The attribute of a greenlet that has the clocks of the blocks which it works for.
+CLOCKS: Final = "group_clocks"
+
+
+class BlockClock:
+    """Runs for the current greenlet, and for the work that it starts, until `close`."""
+
+    __slots__ = ("_due_ns", "_greenlet", "_paused_ns", "_sending", "_waited_ns", "_waiting", "begin_ns")
+
+    def __init__(self, late_ns: int) -> None:
+        self.begin_ns = monotonic_ns()
+        self._due_ns = self.begin_ns - late_ns
+        self._waited_ns = self._paused_ns = 0
+        self._waiting: set[Any] = set()
+        self._sending: set[Any] = set()
+        self._greenlet = getcurrent()
+        setattr(self._greenlet, CLOCKS, (*current_clocks(), self))
+
+    def note_wait(self) -> None:
+        """The current greenlet begins to wait for a due time."""
+        self._sending.discard(getcurrent())
+        self._waiting.add(getcurrent())
+        self._update()
+
+    def note_wait_end(self) -> None:
+        self._waiting.discard(getcurrent())
+        self._update()
+
+    def note_request(self, due_ns: int) -> None:
+        """The current greenlet sends a request. If that was due before the block began, so was the block."""
+        self._due_ns = min(self._due_ns, due_ns)
+        self._sending.add(getcurrent())
+        self._update()
+
+    def note_reply(self) -> None:
+        self._sending.discard(getcurrent())
+        self._update()
+
+    def _update(self) -> None:
+        # While one greenlet waits for the server, the wait of another must not hide that time.
+        if self._waiting and not self._sending:
+            self._paused_ns = self._paused_ns or monotonic_ns()
+        elif self._paused_ns:
+            # The same holds for the time in which a stream of this block was still arriving.
+            self._waited_ns += monotonic_ns() - max(self._paused_ns, last_data_ns(self._due_ns))
+            self._paused_ns = 0
+
+    def close(self, end_ns: int) -> int:
+        """Return the block's time."""
+        setattr(self._greenlet, CLOCKS, tuple(one for one in getattr(self._greenlet, CLOCKS) or () if one is not self))
+        return min(end_ns, self._paused_ns or end_ns) - self._due_ns - self._waited_ns
+
+
+def current_clocks() -> tuple[BlockClock, ...]:
+    return getattr(getcurrent(), CLOCKS, None) or ()

@@ -1,0 +1,449 @@
+"""`swarmproof compare BASE RUN --fail-if 'p99 > +10%'`: is a run worse than another by more than a limit?
+
+A limit fails when the whole run is beyond it, unless noise explains the excess. Noise is measured in the base alone: an
+outage in the run is a regression, however good the rest of that run was. A smaller excess fails too when the run's
+stretches rank clearly beyond those of the base (`swarmproof.report.comparison.variation`). An excess that is not confirmed passes
+only if the stretches show it to be noise; otherwise it is unknown.
+
+No limit passes on a run that is invalid or unproven, or on figures that its failures may have flattered.
+"""
+
+import itertools
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, replace
+from statistics import median
+from typing import Any, Final
+
+from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.performance.limit_names import (
+    find_metric,
+    is_last_word,
+    name_note,
+    why_ambiguous,
+    why_hangs_may_fail,
+    why_merged,
+    why_unusable,
+)
+from swarmproof.judge.checks.performance.limits import (
+    PERCENTILES,
+    RECOVERY,
+    SUBJECT,
+    Stretch,
+    _metric_figure,
+    find_operation,
+)
+from swarmproof.judge.checks.performance.stream_limits import WHY_MISSING, missing_values
+from swarmproof.judge.observations.rules import FAILED_REQUESTS, NOTED
+from swarmproof.judge.outages.recovery import SECONDS
+from swarmproof.records.measurements.histogram import Histogram
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.report.comparison import variation
+from swarmproof.report.comparison.compared_metrics import are_alike, metric_stretches
+from swarmproof.report.comparison.variation import (
+    LEAST_STRETCH_S,
+    LEAST_STRETCHES,
+    MOST_STRETCHES,
+    SURE_Z,
+    rank_z,
+)
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count, in_words, some
+from swarmproof.report.topics.metrics import shown
+
+_FORM: Final = re.compile(rf"{SUBJECT}\s*(?P<sign>[<>])\s*(?P<number>[+-]\s*[0-9]+(?:\.[0-9]+)?)\s*%\s*")
+_SHARES: Final = ("fail_ratio", "unknown_ratio")
+METRICS: Final = (*PERCENTILES, "mean", "rate", *_SHARES, RECOVERY)
+EXAMPLE: Final = "'p99{GET /} > +10%'"
+
+#: The standard deviation of a normal distribution, in median absolute deviations.
+_DEVIATIONS_PER_MAD: Final = 1.4826
+
+#: Errors are often fast and count towards a rate. The share of failures may rise by this much before times and rates
+#: are not comparable: if nothing accounts for them, and if a fault, a tolerance or a limit does.
+_FEW_FAILURES: Final = 0.01
+_MANY_FAILURES: Final = 0.1
+
+#: With fewer stretches in either run, the rank test misses too much for an excess to be called noise.
+_STRETCHES_FOR_NOISE: Final = 10
+
+FAILED: Final = "FAILED"
+KEPT: Final = "kept"
+UNKNOWN: Final = "unknown"
+
+
+class GateError(ValueError):
+    """A limit that cannot be read, or is about nothing; one sentence."""
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """How much a figure may change. `by` is a part of the base's, or, of a ratio, what is added to it."""
+
+    text: str
+    metric: str
+    operation: str | None
+    above: bool
+    by: float
+
+    def limit(self, base: float) -> float:
+        return base + self.by if self.metric in _SHARES else base * (1 + (self.by if base >= 0 else -self.by))
+
+    def exceeded(self, base: float, measured: float) -> bool:
+        return measured > self.limit(base) if self.above else measured < self.limit(base)
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """What became of one limit: FAILED, KEPT or UNKNOWN, in words, and the figures if both runs have them."""
+
+    limit: str
+    outcome: str
+    text: str
+    base: float | None = None
+    run: float | None = None
+
+    @property
+    def label(self) -> str:
+        """For display; `outcome` is the value in JSON."""
+        return "passed" if self.outcome == KEPT else self.outcome
+
+    def to_json(self) -> dict[str, Any]:
+        return asdict(self)
+
+
+def read_change(text: str) -> Change:
+    """`p99 > +10%`, `rate < -5%`, `fail_ratio{GET /} > +0.1%`. Errors: GateError."""
+    match = _FORM.fullmatch(text)
+    if match is None:
+        raise GateError(f"cannot read {text!r}: expected a metric, > or <, and a signed change, such as {EXAMPLE}")
+    metric, by = match["metric"], float(match["number"].replace(" ", "")) / 100
+    if metric not in METRICS:
+        raise GateError(f"unknown metric {metric!r} in {text!r}; choose from {', '.join(METRICS)}")
+    above = match["sign"] == ">"
+    if above != (by >= 0) and by:
+        raise GateError(f"{text!r} would fail runs that did not change; write > with + and < with -")
+    if metric in _SHARES and abs(by) >= 1:
+        raise GateError(f"{text!r} can never fail: a ratio changes by percentage points, so write one such as +0.5%")
+    if by <= -1:
+        raise GateError(f"{text!r} can never fail: no figure falls by more than 100%")
+    operation = match["operation"]
+    if metric == RECOVERY and operation is not None:
+        raise GateError(f"{text!r}: recovery applies to the whole run and takes no operation")
+    return Change(text.strip(), metric, operation.strip() if operation is not None else None, above, by)
+
+
+def exit_code(outcomes: Sequence[Outcome]) -> int:
+    found = {one.outcome for one in outcomes}
+    return EXIT_THRESHOLD if FAILED in found else EXIT_UNKNOWN if UNKNOWN in found else EXIT_VALID
+
+
+def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> list[Outcome]:
+    """Errors: GateError for an operation that neither run has."""
+    for which, contents in (("base", base), ("run", run)):
+        if problem := next(iter(contents.damage.values()), ""):
+            why = f"the records of the {which} are damaged: {problem}"
+            return [Outcome(change.text, UNKNOWN, f"{change.text}: {why}") for change in changes]
+    limited = {change.operation for change in changes if change.metric == "fail_ratio" and change.above}
+    outcomes = []
+    for change in changes:
+        found, why = _judge(change, base, run), _why_unproven(run) or why_merged(change.operation)
+        if found.outcome == KEPT and not why:
+            why = _why_flattered(change, base, run, is_limited=bool(limited & {None, change.operation}))
+        if why and found.outcome != FAILED:
+            found = replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+        outcomes.append(replace(found, text=found.text + name_note(run.latency, change.operation)))
+    return outcomes
+
+
+def _why_unproven(run: Contents) -> str:
+    """Return why no figure of this run can pass, or "". A plain load test has no verdict, and needs none."""
+    result = run.result
+    if result.exit_code not in (None, EXIT_VALID, EXIT_THRESHOLD):
+        return f"the run is {result.headline}: {result.reason.partition('; ')[0]}"
+    return "the run has not finished" if run._is_unfinished else ""
+
+
+def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited: bool) -> str:
+    """Return why failed requests make a time or a rate incomparable, or "". `is_limited`: by another `--fail-if`."""
+    if change.metric in (*_SHARES, RECOVERY):
+        return ""
+    shares, sizes = [], []
+    # Which requests a metric depends on is not known, so all of them count.
+    operation = None if find_metric(run.latency, change.operation) else change.operation
+    for store in (base.latency, run.latency):
+        name = find_operation(store.operations(), operation) if operation else None
+        ok, failed, unknown = _outcomes("fail_ratio", store, name)[:3]
+        sizes.append(max(1, ok + failed + unknown))
+        shares.append(min(1.0, failed / sizes[-1]))
+    before, after = shares
+    result = run.result
+    is_noted = any(one.get("kind") == FAILED_REQUESTS and one.get("effect") == NOTED for one in result.observations)
+    is_unaccounted = (is_noted or result.exit_code is None) and not is_limited
+    allowed = before + SURE_Z * _share_noise(before, sizes) + (_FEW_FAILURES if is_unaccounted else _MANY_FAILURES)
+    if after <= (min(allowed, _MANY_FAILURES) if is_noted and not is_limited else allowed):
+        return ""
+    return f"{after:.1%} of the run's requests failed (baseline {before:.1%}), and the figure includes them"
+
+
+def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
+    if change.metric == RECOVERY:
+        stuck = [any(fault.not_recovered for fault in contents.faults) for contents in (base, run)]
+        if any(stuck):
+            which, outcome = ("base", UNKNOWN) if stuck[0] else ("run", FAILED)
+            return Outcome(change.text, outcome, f"{change.text}: the {which} had not recovered when its load ended")
+        before, after = _recoveries(base, run)
+        whole = [median(values) if values else None for values in (before, after)]
+        blur = 1.0 if any(row.get("source") == SECONDS for row in (*base.outages, *run.outages)) else 0.0
+        needed = f"this requires {LEAST_STRETCHES} faults with a measured recovery in each run"
+        return _decide(change, whole, [before, after], needed, blur)
+    stores, operation = (base.latency, run.latency), change.operation
+    if operation is not None and any(find_metric(store, operation) for store in stores):
+        return _judge_metric(change, operation, stores)
+    names = [None if operation is None else find_operation(store.operations(), operation) for store in stores]
+    if change.operation is not None and None in names:
+        for store in stores:
+            if why := why_ambiguous(store.operations(), change.operation):
+                raise GateError(f"{change.text!r}: {why}")
+        if names == [None, None]:
+            metrics = {info.name for store in stores for info in store.metrics.all()}
+            known = ", ".join(sorted({*base.latency.operations(), *run.latency.operations(), *metrics})) or "none"
+            raise GateError(f"{change.text!r}: neither run has that operation; choose from {known}")
+        lacking = "base" if names[0] is None else "run"
+        return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
+    if names[0] != names[1] and any(is_last_word(store, operation) for store in stores):
+        return Outcome(change.text, UNKNOWN, f"{change.text}: the base has {names[0]}, but the run has {names[1]}")
+    whole = [
+        _figure(
+            change.metric,
+            _times(store, name),
+            _outcomes(change.metric, store, name),
+            store.span().end_s - store.span().begin_s,
+        )
+        for store, name in zip(stores, names, strict=True)
+    ]
+    parts = [_stretches(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
+    lacks = (
+        _lack(change.metric, which, contents, name)
+        for which, contents, name, found in zip(("base", "run"), (base, run), names, parts, strict=True)
+        if not found
+    )
+    needed = next(lacks, "no response time was recorded")
+    sizes = [sum(store.outcomes(name)[:3]) for store, name in zip(stores, names, strict=True)]
+    if change.metric != "rate" and sizes[1] < _least_samples(change.metric):
+        whole[1] = None
+    return _decide(change, whole, parts, needed, sizes=sizes)
+
+
+def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -> Outcome:
+    """Judge a limit on a metric or group, whose figures are those of a threshold."""
+    infos, whole, parts, sizes = [], [], [], []
+    for which, store in zip(("base", "run"), stores, strict=True):
+        if (info := find_metric(store, wanted)) is None:
+            return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} has no such metric")
+        if why := why_unusable(store, wanted, info, change.metric):
+            raise GateError(f"{change.text!r}: {why}")
+        if store.metrics.has_dropped(info):
+            return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} had too many metrics, and dropped values")
+        values, span = info.values(), store.span()
+        infos.append(info)
+        whole.append(_metric_figure(values, change.metric, span.end_s - span.begin_s, is_upper_limit=change.above))
+        parts.append(metric_stretches(store, info.name, change.metric, is_upper_limit=change.above))
+        sizes.append(values.complete.count + values.failed)
+    if not are_alike(*infos):
+        return Outcome(change.text, UNKNOWN, f"{change.text}: the runs have different units or kinds for it")
+    least = math.ceil(round(_least_samples(change.metric), 6))
+    if change.metric in PERCENTILES and sizes[1] < least:
+        whole[1] = None
+    needed = f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s with {some(least, 'value')} each"
+    found = _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
+    if found.outcome == KEPT and change.metric == "fail_ratio":
+        base = found.base or 0.0
+        if why := why_hangs_may_fail(infos[1], infos[1].values(), lambda share: not change.exceeded(base, share)):
+            return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+    elif found.outcome == KEPT and (why := _why_values_are_missing(change, found, infos[0].name, stores, sizes)):
+        return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+    return found
+
+
+def _why_values_are_missing(
+    change: Change, found: Outcome, name: str, stores: Sequence[LatencyStore], sizes: Sequence[int]
+) -> str:
+    """Return why a time of streams is incomparable, or "". A fault that cuts streams in both runs is no reason."""
+    if not change.above or change.metric == "rate":
+        return ""
+    limit_s = change.limit(found.base or 0.0)
+    counts = [sum(count for _, count in missing_values(store, name, limit_s)) for store in stores]
+    totals = [max(1, size + count) for size, count in zip(sizes, counts, strict=True)]
+    before, after = (count / total for count, total in zip(counts, totals, strict=True))
+    allowed = min(_FEW_FAILURES, 1 - PERCENTILES.get(change.metric, 0.0) / 100)
+    if after <= before + SURE_Z * _share_noise(before, totals) + allowed:
+        return ""
+    return f"{after:.1%} of the run's values could not be measured (baseline {before:.1%}), {WHY_MISSING}"
+
+
+def _decide(
+    change: Change,
+    whole: Sequence[float | None],
+    parts: Sequence[Sequence[float]],
+    needed: str,
+    blur: float = 0.0,
+    *,
+    sizes: Sequence[int] = (),
+    is_time: bool = True,
+) -> Outcome:
+    base, measured = whole
+    inconclusive = Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {needed}", base, measured)
+    if base is None or measured is None or len(parts[0]) < LEAST_STRETCHES:
+        return inconclusive
+    compared = _compared(change, base, measured, is_time=is_time)
+    text = f"{change.text}: {_shown(change, measured, is_time=is_time)}, {compared}"
+    exceeded = change.exceeded(base, measured)
+    if exceeded and abs(measured - change.limit(base)) > SURE_Z * _noise(change, base, parts[0], sizes) + blur:
+        return Outcome(change.text, FAILED, text, base, measured)
+    if len(parts[1]) < LEAST_STRETCHES:
+        return inconclusive
+    if not exceeded:
+        return Outcome(change.text, KEPT, text, base, measured)
+    sign = 1 if change.above else -1
+    allowed, found = [sign * change.limit(value) for value in parts[0]], [sign * value for value in parts[1]]
+    if rank_z([value + blur for value in allowed], found) >= SURE_Z:
+        return Outcome(change.text, FAILED, text, base, measured)
+    if doubt := _why_not_noise(allowed, found):
+        return Outcome(change.text, UNKNOWN, f"{text}; {doubt}; compare longer runs", base, measured)
+    return Outcome(change.text, KEPT, f"{text}; the excess is within the noise of the base", base, measured)
+
+
+def _why_not_noise(allowed: Sequence[float], found: Sequence[float]) -> str:
+    """Return why an excess may be real, or "". By stretch: the base's figures at the limit, and the run's."""
+    if min(len(allowed), len(found)) < _STRETCHES_FOR_NOISE:
+        return "there are too few samples to tell the excess from noise"
+    if median(found) > median(allowed):
+        return "a typical interval exceeds the limit too, but the runs vary too much to be sure"
+    if max(found) > max(allowed):
+        return "the worst interval exceeds the limit too, compared with the worst of the base"
+    return ""
+
+
+def _noise(change: Change, base: float, stretches: Sequence[float], sizes: Sequence[int]) -> float:
+    """One standard deviation of the figure. Medians keep an outage in the base from excusing a longer one."""
+    if change.metric in _SHARES:
+        return _share_noise(base, sizes)
+    middle = median(stretches)
+    return _DEVIATIONS_PER_MAD * median([abs(value - middle) for value in stretches])
+
+
+def _share_noise(share: float, sizes: Sequence[int]) -> float:
+    return math.sqrt(share * (1 - share) * sum(1 / size for size in sizes))
+
+
+def _lack(metric: str, which: str, contents: Contents, name: str | None) -> str:
+    """Say why a run cannot be cut into enough stretches: it is too short, too small, or has a gap."""
+    store, least = contents.latency, math.ceil(round(_least_samples(metric), 6))
+    if not store.seconds(name):
+        return f"the {which} has no requests"
+    first, last = _extent(metric, store)
+    if last - first < LEAST_STRETCHES * LEAST_STRETCH_S:
+        span, least_s = store.span(), LEAST_STRETCHES * LEAST_STRETCH_S + (2 if metric == "rate" else 0)
+        ended_s = min(span.end_s, store.seconds()[-1] + 1) - span.begin_s
+        return (
+            f"this requires {least_s} s or more of load in each run, and the {which} had responses for {ended_s:.0f} s"
+        )
+    sizes = {part: _times(store, name, *part).total for part in _parts(first, last, LEAST_STRETCHES)}
+    if (total := sum(sizes.values())) < least * LEAST_STRETCHES:
+        return (
+            f"this requires {count(least * LEAST_STRETCHES)} requests in each run, and the {which} has {count(total)}"
+        )
+    thinnest = min(sizes, key=sizes.__getitem__)
+    from_s, to_s = (max(0.0, contents.elapsed_s(at_s * NS_PER_S)) for at_s in thinnest)
+    return (
+        f"each of {LEAST_STRETCHES} intervals needs {count(least)} responses, and the {which} has "
+        f"{count(sizes[thinnest])} from {from_s:.0f} s to {to_s:.0f} s"
+    )
+
+
+def _extent(metric: str, store: LatencyStore) -> Stretch:
+    seconds = store.seconds()
+    margin = 1 if metric == "rate" else 0  # the load began and ended somewhere within these
+    return seconds[0] + margin, seconds[-1] + 1 - margin
+
+
+def _parts(first: int, last: int, number: int) -> list[Stretch]:
+    return list(itertools.pairwise(first + (last - first) * place // number for place in range(number + 1)))
+
+
+def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float]:
+    """The figure of as many equal stretches as hold enough; [] if too few do."""
+    if not store.seconds(name):
+        return []
+    first, last = _extent(metric, store)
+    for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
+        found = []
+        for start, end in _parts(first, last, number):
+            histogram, outcomes = _times(store, name, start, end), _outcomes(metric, store, name, start, end)
+            if metric != "rate" and histogram.total < _least_samples(metric):
+                break
+            found.append(_figure(metric, histogram, outcomes, end - start) or 0.0)
+        if len(found) == number:
+            return found
+    return []
+
+
+def _times(store: LatencyStore, name: str | None, start: int | None = None, end: int | None = None) -> Histogram:
+    """The response times of one name, or of all, as for a threshold."""
+    return store._timed(name, start, end)
+
+
+def _outcomes(
+    metric: str, store: LatencyStore, name: str | None, start: int | None = None, end: int | None = None
+) -> tuple[int, int, int, int]:
+    """The outcomes that a figure counts. As for a threshold, untimed successes do not lower a ratio."""
+    ok, failed, unknown, cancelled = store.outcomes(name, start, end)
+    if metric in _SHARES and store._timed(name).total:
+        ok = store._responses(name, start, end)
+    return ok, failed, unknown, cancelled
+
+
+def _least_samples(metric: str) -> float:
+    return variation._least_samples(PERCENTILES.get(metric))
+
+
+def _figure(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s: float) -> float | None:
+    """Seconds, a number a second, or a share; None without data."""
+    ok, failed, unknown, *_ = outcomes
+    ended = ok + failed + unknown
+    if metric == "rate":
+        return ended / length_s if length_s > 0 else None
+    if not ended or not histogram.total:
+        return None
+    if metric in _SHARES:
+        return (failed if metric == "fail_ratio" else unknown) / ended
+    return (
+        histogram.sum_us / histogram.total if metric == "mean" else histogram.percentile_us(PERCENTILES[metric])
+    ) / 1e6
+
+
+def _recoveries(*runs: Contents) -> list[list[float]]:
+    """Per run, the seconds from each fault to its recovery. Runs of earlier releases have only the other columns."""
+    for column in ("recovery_s", "first_ack_s", "back_to_baseline_s"):
+        found = [[row[column] for row in contents.outages if row.get(column)] for contents in runs]
+        if all(found):
+            return [[float(text) for text in texts if re.fullmatch(r"[0-9.]+(e-?[0-9]+)?", text)] for texts in found]
+    return [[] for _ in runs]
+
+
+def _shown(change: Change, value: float, *, is_time: bool) -> str:
+    if change.metric in _SHARES:
+        return f"{value:.2%}"
+    if change.metric == "rate":
+        return f"{value:.4g}/s"
+    return in_words(value) if is_time and value >= 0 else shown(value, is_time=is_time)
+
+
+def _compared(change: Change, base: float, measured: float, *, is_time: bool) -> str:
+    was = f"baseline {_shown(change, base, is_time=is_time)}"
+    if change.metric in _SHARES or not base:
+        return was
+    return f"{was} ({(measured - base) / abs(base):+.1%})"

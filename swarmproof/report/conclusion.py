@@ -1,0 +1,138 @@
+"""The conclusion of a run, whichever way it was started: from its directory to one result and all of its outputs.
+
+    outages.csv -> records.json -> checks -> verdict.json -> Result -> reports, console, exit code
+
+Every output is rendered from `Contents.result`, so none can show success while another shows a failure.
+"""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.core.redaction import redact_data
+from swarmproof.judge import Verdict, judge
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.judging import write_verdict
+from swarmproof.judge.outages.costs import write_outages
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.run.run_info import RunInfo, Spread, update_run_info
+from swarmproof.records.run_directory import (
+    JUNIT_XML,
+    OUTAGES_CSV,
+    REPORT_HTML,
+    VERDICT_JSON,
+    RunDirectory,
+    RunDirectoryError,
+    write_atomically,
+)
+from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
+from swarmproof.records.storage.salvage import SalvagedRun
+from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.junit import render_junit, write_junit
+from swarmproof.report.junit_file import requested_junit_file
+from swarmproof.report.markdown import run_markdown
+from swarmproof.report.pages.html import write_html
+from swarmproof.report.result import Result
+from swarmproof.report.text.console import print_report
+from swarmproof.report.text.printer import Printer
+from swarmproof.report.text.progress_bar import progress_bar
+
+
+@dataclass(frozen=True)
+class Conclusion:
+    """The result of a run, and the records that it was derived from."""
+
+    result: Result
+    contents: Contents
+
+    @property
+    def exit_code(self) -> int:
+        return EXIT_HARNESS if self.result.exit_code is None else self.result.exit_code
+
+
+def conclude(
+    run: RunDirectory, printer: Printer, *, problems: Sequence[str] = (), markdown: Path | None = None
+) -> Conclusion:
+    """Check a run whose final reads are done, write its reports and print the result.
+
+    `problems` are harness errors that run.json may lack. A record that cannot be read or a file that cannot be written
+    is one more harness error, and is not raised. `markdown` is the file of `--markdown`.
+    """
+    problems = list(problems)
+    with progress_bar([run.path], printer):
+        with _noting_errors(problems, f"{OUTAGES_CSV} into {run.path}"):
+            salvaged = SalvagedRun(run.path)  # the check reports any damage
+            recovery = {column: Spread.from_json(spread) for column, spread in write_outages(salvaged).items()}
+            update_run_info(run, RunInfo(recovery=recovery))
+        with _noting_errors(problems, f"{RECORDS_JSON} into {run.path}"):
+            write_file_list(run)
+        conclusion = judge_and_publish(run, printer, problems, markdown)
+    limits = next((one for one in conclusion.contents.checks if one.get("name") == thresholds.NAME), {})
+    with contextlib.suppress(OSError, RunDirectoryError):  # these only repeat verdict.json
+        update_run_info(run, RunInfo(exit=conclusion.exit_code, threshold_results=limits))
+    return conclusion
+
+
+def judge_and_publish(
+    run: RunDirectory, printer: Printer, problems: Sequence[str], markdown: Path | None = None
+) -> Conclusion:
+    """The part of `conclude` that follows the measurement of the outages."""
+    problems, verdict = list(dict.fromkeys(problems)), None
+    try:
+        verdict = judge(run, write=False)
+    except (HistoryError, RunDirectoryError) as error:
+        problems.append(f"cannot check this run: {error}")
+    unstored = _store(run, verdict, problems)
+    problems += unstored
+    contents = read_contents(run)
+    contents.problems = problems
+    if verdict is None or unstored:
+        contents.verdict = redact_data(verdict.to_json()) if verdict else {}
+    if failed := _write_reports(contents, markdown):
+        problems += failed
+        _store(run, verdict, problems)  # the files that can be written must show this harness error too
+        _write_reports(contents, markdown)
+    for problem in problems:
+        printer.error(problem)
+    printer.say("")
+    print_report(run, printer.out, contents=contents)
+    return Conclusion(contents.result, contents)
+
+
+def _store(run: RunDirectory, verdict: Verdict | None, problems: Sequence[str]) -> list[str]:
+    """Write verdict.json, with `problems` among its harness errors. Returns why that failed, if it did."""
+    failed: list[str] = []
+    if verdict is not None:
+        verdict.harness_problems = list(dict.fromkeys([*verdict.harness_problems, *problems]))
+        with _noting_errors(failed, f"{VERDICT_JSON} into {run.path}"):
+            write_verdict(run, verdict)
+    return failed
+
+
+def _write_reports(contents: Contents, markdown: Path | None) -> list[str]:
+    """Returns a sentence for each file that could not be written. The small ones go first, for a nearly full disk."""
+    run, failed = contents.run, list[str]()
+    with _noting_errors(failed, f"{JUNIT_XML} into {run.path}"):
+        write_junit(run, contents)
+    if junit := requested_junit_file(run):
+        with _noting_errors(failed, str(junit), "; choose another with --junit-xml"):
+            write_atomically(junit, render_junit(contents))
+    with _noting_errors(failed, f"{REPORT_HTML} into {run.path}"):
+        write_html(run, contents)
+    if markdown is not None:
+        with _noting_errors(failed, str(markdown), "; choose another with --markdown"):
+            write_atomically(markdown, run_markdown(contents))
+    return failed
+
+
+@contextlib.contextmanager
+def _noting_errors(problems: list[str], file: str, advice: str = "") -> Iterator[None]:
+    """Add to `problems` why the block could not read the records or write `file`."""
+    try:
+        yield
+    except (HistoryError, RunDirectoryError) as error:
+        problems.append(str(error))
+    except OSError as error:
+        problems.append(f"cannot write {file}: {error.strerror or error}{advice}")

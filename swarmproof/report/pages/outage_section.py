@@ -1,0 +1,163 @@
+"""The report section on faults: a summary of each, its impact, and the distribution by kind of fault."""
+
+import statistics
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from swarmproof.judge.checks.availability.outages import EVIDENCE
+from swarmproof.judge.outages.recovery import SECONDS, WORDS, bound_of
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.report.contents import Contents
+from swarmproof.report.json_values import is_number, mapping, objects
+from swarmproof.report.numbers import count, duration
+from swarmproof.report.pages.page import element, render, svg
+from swarmproof.report.topics.deploys import deploy_lines, deploy_timeline
+from swarmproof.report.wording import fault_summary
+
+#: Columns of outages.csv that the table shows: name, heading, unit.
+_TABLE: Final = (
+    ("outage_s", "longest outage", "s"),
+    *((name, words, "s") for name, words in WORDS.items()),
+    ("failed", "failed", ""),
+    ("unknown", "unknown", ""),
+    ("delayed", "delayed", ""),
+    ("lost_operations", "missed operations", ""),
+    ("p99_before_us", "p99 before", "us"),
+    ("p99_during_us", "p99 during", "us"),
+    ("p99_after_us", "p99 after", "us"),
+)
+#: Figures whose spread over the faults of a kind is drawn.
+_SPREAD: Final = tuple((name, words) for name, words, unit in _TABLE if unit == "s")
+
+_STRIP_WIDTH: Final = 320
+_STRIP_HEIGHT: Final = 18
+_STRIP_EDGE: Final = 5
+
+
+def faults_section(contents: Contents) -> str:
+    """Return the HTML of the section on faults, or "" if the run had none."""
+    if not contents.faults:
+        return ""
+    faults = [(fault, fault_summary(contents, fault), _healed(contents, fault)) for fault in contents.faults]
+    deploys = {one.id: (deploy_lines(contents, one), deploy_timeline(contents, one)) for one in contents.faults}
+    tables = {"requests": _requests(contents), "outages": _outages(contents), "spread": _spread(contents)}
+    return render("faults.html", faults=faults, deploys=deploys, **tables)
+
+
+def _unplanned_outages(contents: Contents) -> list[dict[str, Any]]:
+    """Return the outages without a fault from the liveness check's evidence, except for doubtful silences."""
+    return [
+        row
+        for row in objects(_liveness(contents).get(EVIDENCE))
+        if is_number(row.get("from_s")) and is_number(row.get("to_s")) and not row.get("is_doubtful")
+    ]
+
+
+def _liveness(contents: Contents) -> Mapping[str, Any]:
+    return mapping(next((one.get("evidence") for one in contents.checks if one.get("name") == "liveness"), None))
+
+
+def _requests(contents: Contents) -> list[list[str]]:
+    """The liveness check's table of request names, the worst first."""
+    rows = objects(_liveness(contents).get("requests"))
+    rows.sort(key=lambda row: (row.get("recovered") is not False, -(_number(row.get("outage_s", "")) or 0)))
+    return [
+        [
+            str(row.get("name")),
+            _cell(row, "outage_s", "s"),
+            _cell(row, "failed", ""),
+            {"True": "yes", "False": "no"}.get(str(row.get("recovered")), "unknown"),
+        ]
+        for row in rows
+    ]
+
+
+def _healed(contents: Contents, fault: FaultRecord) -> str:
+    if not fault.took_effect:
+        return ""  # there was nothing to heal
+    if fault.healed_ns is None:
+        return "; not healed" + ("" if contents.verdict else " yet")
+    return f"; healed at {contents.elapsed_s(fault.healed_ns):.1f} s"
+
+
+def _outages(contents: Contents) -> dict[str, object]:
+    """Return the table of outages.csv, without the columns that are empty for every fault."""
+    rows = contents.outages
+    columns = [column for column in _TABLE if any(row.get(column[0]) for row in rows)]
+    rounded = any(row.get("source") == SECONDS for row in rows)
+    if not columns:
+        return {}
+    cells = [[_fault_name(contents, row), *(_cell(row, name, unit) for name, _, unit in columns)] for row in rows]
+    return {"columns": ["fault", *(words for _, words, _ in columns)], "rows": cells, "rounded": rounded}
+
+
+def _fault_name(contents: Contents, row: dict[str, str]) -> str:
+    """Name the fault of a row, with the same time as in the list of faults."""
+    at_s = next((contents.fault_at_s(fault) for fault in contents.faults if str(fault.id) == row.get("id")), None)
+    if at_s is None:
+        at_s = _number(row.get("elapsed_s", ""))
+    return f"{row.get('kind', '?')} {row.get('chosen', '')}" + (f" at {at_s:.1f} s" if at_s is not None else "")
+
+
+def _cell(row: dict[str, str], name: str, unit: str) -> str:
+    value = _number(row.get(name, ""))
+    if value is None:
+        return "–"
+    if unit == "us":
+        return duration(value)
+    return f"{bound_of(name, row.get('source'))}{value:.2f} s" if unit == "s" else count(round(value))
+
+
+def _number(text: str) -> float | None:
+    try:
+        value = float(text)
+    except (TypeError, ValueError):
+        return None
+    return value if abs(value) < 1e15 else None
+
+
+def _spread(contents: Contents) -> dict[str, object]:
+    """Return a table with the count, min, median and max of each figure, by kind of fault."""
+    gathered: dict[tuple[str, str], list[float]] = defaultdict(list)
+    for row in contents.outages:
+        for name, words in _SPREAD:
+            value = _number(row.get(name, ""))
+            if value is not None and value >= 0:
+                # Bounds and exact figures get separate rows.
+                bound = bound_of(name, row.get("source")).strip()
+                gathered[row.get("kind", "?"), f"{words} ({bound})" if bound else words].append(value)
+    values = {key: found for key, found in gathered.items() if len(found) > 1}  # one fault alone has no spread
+    if not values:
+        return {}
+    longest = max(max(found) for found in values.values())
+    rows = [
+        [
+            kind,
+            words,
+            str(len(found)),
+            *(f"{figure:.2f} s" for figure in (min(found), statistics.median(found), max(found))),
+            _strip(found, longest),
+        ]
+        for (kind, words), found in sorted(values.items())
+    ]
+    columns = ["kind", "metric", "faults", "min", "median", "max", f"0 to {longest:.2f} s"]
+    return {"columns": columns, "rows": rows}
+
+
+def _strip(values: Sequence[float], longest: float) -> str:
+    """Draw the values as dots on an SVG line from 0 to `longest`, with their range and median."""
+    room = _STRIP_WIDTH - 2 * _STRIP_EDGE
+
+    def x(value: float) -> float:
+        return _STRIP_EDGE + room * value / (longest or 1.0)
+
+    middle = _STRIP_HEIGHT / 2
+    median = x(statistics.median(values))
+    parts = [
+        element("line", "axis", x1=_STRIP_EDGE, x2=_STRIP_WIDTH - _STRIP_EDGE, y1=middle, y2=middle),
+        element("line", "range", x1=x(min(values)), x2=x(max(values)), y1=middle, y2=middle),
+        element("line", "median", x1=median, x2=median, y1=2, y2=_STRIP_HEIGHT - 2),
+        *(element("circle", cx=x(value), cy=middle, r=3.5) for value in values),
+    ]
+    return svg("strip", "One dot per fault", _STRIP_WIDTH, _STRIP_HEIGHT, *parts)

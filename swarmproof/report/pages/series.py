@@ -1,0 +1,231 @@
+"""The data of the report's charts, as plain lists ready for JSON. Times are seconds since the start of the load."""
+
+import heapq
+import itertools
+from functools import partial
+from typing import Any, Final
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.performance.limits import DURING, PHASES, Stretch
+from swarmproof.judge.checks.performance.thresholds import stretches_of
+from swarmproof.judge.outages.charts import Chart, outage_bands, time_axis
+from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.records.measurements.during import TimesDuring, periods_of, times_during
+from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
+from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
+from swarmproof.records.rates import parse_stages, rate_at
+from swarmproof.records.run.leadership import Leader
+from swarmproof.records.steps import tracked
+from swarmproof.report.contents import Contents
+from swarmproof.report.json_values import is_number
+from swarmproof.report.wording import node
+
+#: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
+MAX_POINTS = 600
+
+#: The scatter chart of a request name has at most so many points: the slowest above this percentile.
+MAX_SLOW_POINTS: Final = 400
+_SLOW_PERCENT: Final = 99.0
+
+#: The leader ribbon ends after this many changes.
+_MAX_RIBBON: Final = 500
+
+#: The name of the series of all requests together.
+ALL = "all operations"
+_WHOLE_RUN: Final = "whole run"
+
+#: Percentiles of the curve: evenly spread on the axis of "nines" that the tail needs.
+_CURVE = (0, 10, 20, 30, 40, 50, 60, 70, 75, 80, 85, 90, 92.5, 95, 97, 98, 99, 99.5, 99.8, 99.9, 99.95, 99.99, 99.999)
+
+
+def time_series(contents: Contents) -> dict[str, dict[str, list[float | None]]]:
+    """Return the series of each request name and of all together, with the columns of `Chart.series`."""
+    store, zero_s = contents.latency, zero_of(contents)
+    axis = time_axis(Timeline(store, None), MAX_POINTS)
+    names = tracked("charting response times", _names(store) if axis else [])
+    return {name or ALL: Chart().series(Timeline(store, name), axis, zero_s) for name in names}
+
+
+def _names(store: LatencyStore) -> list[str | None]:
+    return [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
+
+
+def zero_of(contents: Contents) -> float:
+    """Return the time of the monotonic clock, in seconds, that the charts count from."""
+    seconds = contents.latency.seconds()
+    return (contents.start_ns or (seconds[0] if seconds else 0) * NS_PER_S) / NS_PER_S
+
+
+def slow_operations(contents: Contents) -> dict[str, dict[str, list[float]]]:
+    """Return the slowest requests of each name and of all together, as columns ``t``, ``ms`` and ``count``.
+
+    They come from the histograms, so ``t`` is the middle of the second in which they ended, and ``ms`` is within 0.1%.
+    """
+    store = contents.latency
+    zero_s = zero_of(contents)
+    return {name or ALL: _slow(store, name, zero_s) for name in tracked("finding slow requests", _names(store))}
+
+
+def _slow(store: LatencyStore, name: str | None, zero_s: float) -> dict[str, list[float]]:
+    limit_us = store.histogram(name, RESPONSE).percentile_us(_SLOW_PERCENT)
+    points: list[tuple[float, float, int]] = []
+    # The slowest requests are in the seconds with the highest maxima.
+    slowest = heapq.nlargest(MAX_SLOW_POINTS, store.counts_by_second(name), key=lambda found: found[1])
+    for second, _, _ in sorted(slowest):
+        histogram = store.histogram(name, RESPONSE, second, second + 1)
+        values = highest_equivalent_us(histogram.indices)
+        slow = values > limit_us
+        middle_s = round(second + 0.5 - zero_s, 3)
+        pairs = zip(values[slow].tolist(), histogram.counts[slow].tolist(), strict=True)
+        points += [(middle_s, min(value, histogram.max_us) / 1000, number) for value, number in pairs]
+    points = sorted(points, key=lambda point: -point[1])[:MAX_SLOW_POINTS]
+    return {
+        "t": [point[0] for point in points],
+        "ms": [point[1] for point in points],
+        "count": [point[2] for point in points],
+    }
+
+
+def arrivals(contents: Contents) -> dict[str, list[float]]:
+    """Return the arrivals per second that an open load ``offered`` and ``dropped`` at times ``t``; else {}."""
+    try:
+        stages = parse_stages(contents.info.load.rate)
+    except ValueError:
+        return {}
+    lines = [line for line in contents.progress if is_number(line.get("elapsed_s")) and is_number(line.get("dropped"))]
+    lines = lines[:: max(1, len(lines) // MAX_POINTS)]
+    found: dict[str, list[float]] = {"t": [], "offered": [], "dropped": []}
+    for before, line in itertools.pairwise([{"elapsed_s": 0.0, "dropped": 0}, *lines]):
+        took_s = line["elapsed_s"] - before["elapsed_s"]
+        if took_s <= 0:
+            continue
+        middle_s = (line["elapsed_s"] + before["elapsed_s"]) / 2
+        found["t"].append(round(middle_s, 3))
+        found["offered"].append(round(rate_at(stages, middle_s), 2))
+        found["dropped"].append(round(max(0.0, (line["dropped"] - before["dropped"]) / took_s), 2))
+    return found if found["t"] else {}
+
+
+def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[float]]]]:
+    """Return the `curve_of` each request name, and of all together, in each of the `phases_of` the run."""
+    store = contents.latency
+    phases = phases_of(contents)
+    curves: dict[str, dict[str, dict[str, list[float]]]] = {}
+    for name in tracked("charting percentiles", _names(store)):
+        found = {}
+        for phase, stretches in phases.items():
+            ended_in = partial(store.histogram, name, RESPONSE)
+            histogram: Histogram | TimesDuring
+            if phase == _WHOLE_RUN:
+                histogram = store.histogram(name)
+            elif phase == f"{DURING} faults":
+                first, stop = phases[_WHOLE_RUN][0]
+                histogram = times_during(ended_in, periods_of(contents.faults, stop), first, stop)
+            else:
+                histogram = merge([ended_in(*stretch) for stretch in stretches])
+            if histogram.total:
+                found[phase] = curve_of(histogram)
+        if found:
+            curves[name or ALL] = found
+    return curves
+
+
+def phases_of(contents: Contents) -> dict[str, list[Stretch]]:
+    """Return the seconds of the whole run, and those before, during and after faults as thresholds define them."""
+    seconds = contents.latency.seconds()
+    if not seconds:
+        return {}
+    whole = (seconds[0], seconds[-1] + 1)
+    found = {_WHOLE_RUN: [whole]}
+    for phase in PHASES:
+        stretches = stretches_of(contents.faults, phase, whole)
+        if stretches:
+            found[f"{phase} faults"] = stretches
+    return found
+
+
+def curve_of(histogram: Histogram | TimesDuring) -> dict[str, list[float]]:
+    """Return a histogram's percentiles: ``x`` is 1 / (1 - p), for a logarithmic axis, and ``ms`` the time.
+
+    The curve ends where less than one sample would lie above it.
+    """
+    reached = [percent for percent in _CURVE if percent < 100 * (1 - 1 / (histogram.total + 1)) or percent <= 50]
+    return {
+        "x": [1 / (1 - percent / 100) for percent in reached],
+        "ms": [time_us / 1000 for time_us in histogram.percentiles_us(reached)],
+    }
+
+
+def leader_ribbon(contents: Contents) -> list[dict[str, Any]]:
+    """Return each period of leadership: ``from``, ``to``, ``leader`` (None if nobody led), ``term`` and ``cluster``.
+
+    A run that recorded no changes of leader is drawn from the leaders before and after each fault.
+    """
+    seconds = contents.latency.seconds()
+    if not seconds:
+        return []
+    changes = contents.leaders or _leaders_from_faults(contents)
+    end_s = seconds[-1] + 1 - zero_of(contents)
+    first_s = min(0.0, seconds[0] - zero_of(contents))
+    stretches: list[dict[str, Any]] = []
+    for cluster in dict.fromkeys(change.cluster for change in changes):
+        of_cluster = [change for change in changes if change.cluster == cluster]
+        for change, following in zip(of_cluster, [*of_cluster[1:], None], strict=True):
+            begin = max(contents.elapsed_s(change.at_ns), first_s)
+            end = min(contents.elapsed_s(following.at_ns), end_s) if following is not None else end_s
+            if end > begin:
+                stretches.append(
+                    {
+                        "from": round(begin, 3),
+                        "to": round(end, 3),
+                        "leader": change.leader,
+                        "term": change.term,
+                        "cluster": cluster,
+                    }
+                )
+    return stretches[:_MAX_RIBBON]
+
+
+def _leaders_from_faults(contents: Contents) -> list[Leader]:
+    changes: list[Leader] = []
+    for fault in contents.faults:
+        before, after = fault.before.get("leader"), fault.after.get("leader")
+        if not changes and before:
+            changes.append(Leader(contents.start_ns or 0, "", node(before), _term(fault.before)))
+        new_leader_s = fault.figures.get("new_leader_s")
+        if new_leader_s is not None and after:
+            changes.append(Leader(fault.requested_ns, "", None, _term(fault.before)))
+            changes.append(
+                Leader(fault.requested_ns + int(new_leader_s * NS_PER_S), "", node(after), _term(fault.after))
+            )
+    return changes
+
+
+def _term(state: dict[str, Any]) -> int:
+    term = state.get("term")
+    return term if isinstance(term, int) else 0
+
+
+def fault_bands(contents: Contents) -> list[dict[str, Any]]:
+    """Return a band for each fault, ``from`` its effect ``to`` its heal or the end of the run, and its ``outages``."""
+    seconds = contents.latency.seconds()
+    end_s = seconds[-1] + 1 - zero_of(contents) if seconds else 0.0
+    rows = {row.get("id"): row for row in contents.outages}
+    bands = []
+    for fault in contents.faults:
+        at_s = contents.fault_at_s(fault)
+        healed_s = contents.elapsed_s(fault.healed_ns) if fault.healed_ns is not None else None
+        until_s = end_s if healed_s is None else healed_s
+        bands.append(
+            {
+                "from": round(at_s, 3),
+                "to": round(max(at_s, until_s) if fault.took_effect else at_s, 3),
+                "healed": round(healed_s, 3) if healed_s is not None and fault.took_effect else None,
+                "outages": outage_bands(
+                    fault, rows.get(str(fault.id), {}), contents.elapsed_s(fault.requested_ns), end_s
+                ),
+                "text": f"{fault.kind} {fault.chosen or fault.target}",
+                "took_effect": fault.took_effect,
+            }
+        )
+    return bands

@@ -1,0 +1,117 @@
+"""The console summary of a run. A terminal adds only colour, so it shows the same text as a CI log."""
+
+import sys
+
+from rich.console import Console
+from rich.text import Text
+
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
+from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.text.lines import (
+    LABEL,
+    Line,
+    _race_lines,
+    because_lines,
+    check_lines,
+    closing_lines,
+    explanation_lines,
+    failed_lines,
+    labelled,
+    load_lines,
+    outage_lines,
+    reply_lines,
+    threshold_lines,
+)
+from swarmproof.report.text.terminal import printable
+from swarmproof.report.topics.breakers import breaker_lines
+from swarmproof.report.topics.deploys import deploy_lines
+from swarmproof.report.topics.ledgers import ledger_lines
+from swarmproof.report.topics.metrics import metric_lines
+from swarmproof.report.topics.table import names_with_total, table_lines
+from swarmproof.report.wording import encodable, fault_summary
+
+#: What stands before lines that are not of the table.
+_LABELS = frozenset(
+    {"verdict", "failed", "fault", "deploy", "breaker", "report"}
+    | {"because", "detail", "clients", "lost", "note", "reply"}
+)
+
+
+def render_report(run: RunDirectory) -> str:
+    """The whole end of a run as plain text, without a final newline."""
+    return "\n".join(text for _, text in report_lines(read_contents(run)))
+
+
+def print_report(run: RunDirectory, console: Console | None = None, contents: Contents | None = None) -> None:
+    """Print it; with colour on a terminal, as clean lines otherwise."""
+    console = console or Console(file=sys.stdout, highlight=False)
+    for style, text in report_lines(contents or read_contents(run)):
+        if console.is_terminal:
+            console.print(_coloured(style, text), soft_wrap=True)
+        else:
+            console.file.write(_writable(text, console.encoding) + "\n")
+    console.file.flush()
+
+
+def _writable(text: str, encoding: str) -> str:
+    """The line as a log in another encoding (ASCII in a bare CI shell) can hold it."""
+    try:
+        return text.encode(encoding, "replace").decode(encoding)
+    except LookupError:
+        return text
+
+
+def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
+    summaries = [contents.latency.summary(name) for name in names_with_total(contents.latency)]
+    lines: list[Line] = [("", text) for text in table_lines(summaries)]
+    if lines:
+        lines[0] = "bold", lines[0][1]
+        lines.append(("", ""))
+    if with_metrics and (metrics := metric_lines(contents.latency.metrics)):
+        lines += [("bold", metrics[0]), *(("", text) for text in metrics[1:]), ("", "")]
+    lines += failed_lines(contents.failures)
+    lines += [line for fault in contents.faults for line in _fault(contents, fault)]
+    lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
+    lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
+    lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.verdict)]
+    lines += load_lines(contents.load)
+    lines += reply_lines(contents.violations)
+    lines += [line for check in contents.checks if check.get("name") == "thresholds" for line in threshold_lines(check)]
+    lines += [("dim", labelled("note", note)) for note in contents.notes]
+    lines += _verdict(contents, with_races=with_races)
+    if contents.run.file(REPORT_HTML).exists():
+        lines.append(("", labelled("report", str(contents.run.file(REPORT_HTML)))))
+    return [(style, printable(encodable(text))) for style, text in lines]
+
+
+def _fault(contents: Contents, fault: FaultRecord) -> list[Line]:
+    style = "" if fault.took_effect else "yellow"
+    deploy = [("", labelled("deploy", text)) for text in deploy_lines(contents, fault)]
+    return [(style, labelled("fault", fault_summary(contents, fault))), *deploy]
+
+
+def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:
+    """The checks, the counterexample, and the closing block."""
+    result = contents.result
+    if result.exit_code is None:
+        return []
+    lines = [
+        (style, text if place else labelled("checks", text.lstrip()))
+        for place, (style, text) in enumerate(check_lines(contents.verdict))
+    ]
+    lines += explanation_lines(contents.verdict)
+    if contents.verdict.get("verdict") == "invalid":
+        lines += because_lines(contents.counterexample or contents.verdict.get("counterexample"))
+    if with_races:
+        lines += _race_lines(contents.verdict)
+    return [*lines, ("", ""), *closing_lines(result, contents.clients_saw)]
+
+
+def _coloured(style: str, text: str) -> Text:
+    """The line in its style; of a verdict line only the verdict itself is coloured."""
+    label, rest = text[:LABEL], text[LABEL:]
+    if label.strip() in _LABELS:
+        word, gap, tail = rest.partition("   ")
+        return Text.assemble((label, "dim"), (word, style), gap, tail)
+    return Text(text, style=style)

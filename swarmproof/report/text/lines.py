@@ -1,0 +1,171 @@
+"""Summary lines shared by plans, plain Locust and `swarmproof check`. Each is a terminal style and a text."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from swarmproof.core.listing import and_more
+from swarmproof.judge.outages.recovery import recovery_lines
+from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.numbers import count
+from swarmproof.report.result import Result, result_of, threshold_verdict
+from swarmproof.report.topics.failures import Failure, failure_lines
+from swarmproof.report.topics.generator import generator_lines
+from swarmproof.report.topics.races import finding_lines, races_of
+from swarmproof.report.wording import client_and_node, operation_line, operation_times
+
+Line = tuple[str, str]
+
+#: Before the text of every line that is not of the table; a longer label has two spaces after it.
+LABEL: Final = 8
+
+STYLE_OF_VERDICT: Final = {
+    "valid": "bold green",
+    "invalid": "bold red",
+    "unknown": "bold yellow",
+    "missed": "bold yellow",
+}
+
+_OBSERVED_LINES: Final = 8
+_THRESHOLD: Final = {"valid": "passed", "missed": "MISSED", "unknown": "UNKNOWN"}
+
+#: What reading figures may raise that somebody else wrote.
+_UNREADABLE: Final = (ValueError, TypeError, KeyError, AttributeError, OverflowError)
+
+
+def labelled(label: str, text: str) -> str:
+    return f"{label:<{LABEL}}{text}" if len(label) < LABEL else f"{label}  {text}"
+
+
+def failed_lines(failures: Sequence[Failure]) -> list[Line]:
+    return [("yellow", labelled("failed", text)) for text in failure_lines(failures)]
+
+
+def load_lines(load: dict[str, Any]) -> list[Line]:
+    """Of run.json's `load`: whether the generator can be believed."""
+    return [("", labelled("load", text)) for text in generator_texts(load)]
+
+
+def generator_texts(load: dict[str, Any]) -> list[str]:
+    """`generator_lines` of a file that may hold anything."""
+    try:
+        return generator_lines(load)
+    except _UNREADABLE:
+        return ["the load generator's statistics cannot be read"]
+
+
+def outage_lines(recovery: Any) -> list[Line]:
+    """Of run.json's `recovery`: what the faults cost the clients, beside what each fault's own line says."""
+    try:
+        return [("", labelled("outages", text)) for text in recovery_lines(recovery or {})]
+    except _UNREADABLE:
+        return []
+
+
+def reply_lines(violations: Mapping[tuple[str, str], int]) -> list[Line]:
+    """Replies that were not what was asked for, by kind and operation."""
+    return [
+        ("red", labelled("reply", f"{kind}: {count(number)} × in {operation}"))
+        for (kind, operation), number in sorted(violations.items())
+    ]
+
+
+def threshold_lines(check: Mapping[str, Any]) -> list[Line]:
+    """One for each limit of a thresholds check (as verdict.json has it), and why the run was ended if it was."""
+    evidence = mapping(check.get("evidence"))
+    found = [
+        ("" if result.get("holds") else STYLE_OF_VERDICT["missed"],
+         labelled("threshold", f"{_THRESHOLD[threshold_verdict(result)]}  {result.get('text', '')}"))
+        for result in objects(evidence.get("results"))
+    ]  # fmt: skip
+    if aborted := evidence.get("aborted"):
+        found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was aborted because {aborted}")))
+    return found
+
+
+def verdict_line(verdict: Mapping[str, Any], *, why: bool) -> Line:
+    """Of verdict.json. `why`: with the reasons in one sentence, for where the checks do not follow."""
+    result = result_of(verdict)
+    return _headline(result, result.reason if why else "")
+
+
+def _headline(result: Result, reason: str) -> Line:
+    return STYLE_OF_VERDICT.get(result.colour, ""), labelled("verdict", f"{result.headline}   {reason}".rstrip())
+
+
+def closing_lines(result: Result, clients: str = "") -> list[Line]:
+    """The block that ends a run, one fact a line. The checks above it have the other reasons."""
+    observed = result.observed
+    if len(observed) > _OBSERVED_LINES:
+        observed[_OBSERVED_LINES - 1 :] = [and_more(len(observed) - _OBSERVED_LINES + 1, after="; see the report")]
+    return [
+        _headline(result, result.reason.partition("; ")[0]),
+        *([("", labelled("clients", clients))] if clients else []),
+        ("", labelled("lost", result.lost)),
+        *[("yellow", labelled("observed", text)) for text in observed],
+        *[("yellow", labelled("left behind", text)) for text in result.left_behind],
+        *[("yellow", labelled("not checked", text)) for text in result.not_checked],
+        *([("yellow", labelled("exit", result.exit_note))] if result.exit_note else []),
+    ]
+
+
+def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]:
+    """One for each check of verdict.json; those that have nothing to do with the run share the last.
+
+    `label`: with room before them, as below a verdict's line.
+    """
+    room = " " * LABEL if label else ""
+    lines: list[Line] = []
+    apart = []
+    checks = objects(verdict.get("checks"))
+    width = 13 if any(check.get("verdict") == "not claimed" for check in checks) else 9
+    name_width = min(60, max([15, *(len(str(check.get("name"))) for check in checks)]))
+    for check in checks:
+        name, answer = str(check.get("name", "?")), str(check.get("verdict", ""))
+        if answer == "not applicable":
+            apart.append(name)
+            continue
+        style = STYLE_OF_VERDICT.get(answer, "") if answer != "valid" else ""
+        lines.append((style, f"{room}{name:<{name_width}} {answer:<{width}}{check.get('reason', '')}"))
+    if apart:
+        lines.append(("dim", f"{room}not applicable: {', '.join(apart)}"))
+    return lines
+
+
+def explanation_lines(verdict: Mapping[str, Any]) -> list[Line]:
+    """Of verdict.json: what happened in the store's own words, and the page that says how to prevent it."""
+    lines: list[Line] = []
+    for check in objects(verdict.get("checks")):
+        told = check.get("explanation")
+        if isinstance(told, dict) and told.get("sentence"):
+            page = f" See {told['page']}" if told.get("page") else ""
+            lines.append(("bold red", labelled("detail", f"{told['sentence']}{page}")))
+    return lines
+
+
+def _race_lines(verdict: Mapping[str, Any]) -> list[Line]:
+    """Each race that failed, in a form that can be pasted into a bug report."""
+    return [
+        ("", labelled("", text)) if place else ("bold red", labelled("race", text))
+        for race in races_of(verdict)
+        for place, text in enumerate(finding_lines(race))
+    ]
+
+
+def because_lines(example: object) -> list[Line]:
+    """A counterexample: its sentence, and the operations that prove it."""
+    if not isinstance(example, dict) or not example.get("sentence"):
+        return []
+    lines = [("bold red", labelled("because", str(example["sentence"])))]
+    fault = example.get("fault")
+    rows = objects(example.get("operations"))
+    width = max((len(operation_line(operation)) for operation in rows), default=0)
+    for operation in rows:
+        relative = f"  (from the fault {operation_times(operation, after_fault=True)})" if fault else ""
+        times = operation_times(operation, after_fault=False)
+        text = f"{operation_line(operation):<{width}}  {client_and_node(operation)}  {times}{relative}"
+        lines.append(("", labelled("", text)))
+    if isinstance(fault, dict):
+        label = "fault between them" if fault.get("is_crash_between") else "nearest fault"
+        nearest = f"{label}: {fault.get('kind')} {fault.get('chosen')} at {float(fault.get('at_s', 0)):.3f} s"
+        lines.append(("", labelled("", nearest)))
+    return lines

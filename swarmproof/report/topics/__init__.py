@@ -1,0 +1,1 @@
+"""What the reports say about each topic of a run, in any format."""

@@ -1,0 +1,117 @@
+"""Failures by reason, from Locust's errors and the scenario's exceptions. Callers must escape the messages.
+
+Numbers with many values (ids, times) are folded into `#`; those with few (status codes) are retained.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from heapq import nlargest
+from typing import Any, Final
+
+from swarmproof.records.run.load_info import LoadInfo, RequestError
+from swarmproof.report.text.terminal import printable
+
+#: So many reasons are told where people read; all of them stand in run.json.
+MOST_ROWS: Final = 20
+#: A reason that is told is cut to this: the first words of a page of HTML say as much as all of it.
+MOST_CHARS: Final = 200
+#: Bounds of what is kept in run.json and compared, the most frequent first: a server that answers each request with
+#: another page must neither fill a disk nor keep a busy load generator reading.
+KEPT_TEXTS: Final = 2_000
+KEPT_CHARS: Final = 2_000
+OTHERS: Final = "other texts"
+
+#: A place in a text with more numbers than this holds an id, a time or an address.
+_FEW_NUMBERS: Final = 5
+
+_NUMBER: Final = re.compile(
+    r"([0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}|0x[0-9A-Fa-f]+|[0-9A-Fa-f]{8,}|\d+(?:\.\d+)?)"
+)
+_ANY_NUMBER: Final = "#"
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """What failed `count` times for the same reason: requests ("envelope echo"), or a task ("Echo.echo, mine.py:9")."""
+
+    operation: str
+    text: str
+    count: int
+
+
+def failures_of(load: dict[str, Any]) -> list[Failure]:
+    """Of run.json's `load`, one for each reason, the most frequent first. What cannot be read is left out."""
+    info = LoadInfo.from_json(load)
+    rows = [(_joined(" ", one.type, one.operation), one.error, one.count) for one in info.errors] + [
+        (_joined(", ", one.task, one.line), _joined(": ", one.exception, one.message), one.count)
+        for one in info.user_errors
+    ]
+    return folded(Failure(where, text, count) for where, text, count in rows if count is not None)
+
+
+def _joined(separator: str, *parts: object) -> str:
+    return separator.join(str(part) for part in parts if part)
+
+
+def errors_of(runner: Any) -> list[dict[str, Any]]:
+    """Locust's table of errors for run.json's `load`, of all workers that have reported."""
+    return [error.to_json() for error in _request_errors(runner)]
+
+
+def _request_errors(runner: Any) -> list[RequestError]:
+    errors = list(runner.errors.values())
+    kept = nlargest(KEPT_TEXTS, errors, key=lambda error: error.occurrences) if len(errors) > KEPT_TEXTS else errors
+    found = [
+        RequestError(
+            type=error.method,
+            operation=error.name,
+            # What Locust's own table says: workers send the `repr` of an exception, a process alone has the exception.
+            error=error.to_name().removeprefix(f"{error.method} {error.name}: ")[:KEPT_CHARS],
+            count=error.occurrences,
+        )
+        for error in kept
+    ]
+    rest = sum(error.occurrences for error in errors) - sum(error.occurrences for error in kept)
+    return [*found, RequestError(type="", operation="", error=OTHERS, count=rest)] if rest else found
+
+
+def folded(failures: Iterable[Failure]) -> list[Failure]:
+    """One for each reason, the most frequent first."""
+    alike: dict[tuple[str, ...], list[tuple[Failure, list[str]]]] = defaultdict(list)
+    for failure in failures:
+        parts = _NUMBER.split(failure.text[: MOST_CHARS + 1])  # what nobody is shown makes no difference
+        alike[failure.operation, *parts[::2]].append((failure, parts))
+    counts: dict[tuple[str, str], int] = defaultdict(int)
+    for group in alike.values():
+        numbers = [set(column) for column in zip(*(parts[1::2] for _, parts in group), strict=True)]
+        for failure, parts in group:
+            for place, values in enumerate(numbers):
+                if len(values) > _FEW_NUMBERS:
+                    parts[2 * place + 1] = _ANY_NUMBER
+            counts[failure.operation, "".join(parts)] += failure.count
+    found = [Failure(operation, text, count) for (operation, text), count in counts.items()]
+    return sorted(found, key=lambda failure: (-failure.count, failure.operation, failure.text))
+
+
+def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
+    """Count, operation and reason for people to read: cut, and a last row for all that are not shown."""
+    rows = [(failure.count, failure.operation, cut(failure.text)) for failure in failures[:MOST_ROWS]]
+    if others := failures[MOST_ROWS:]:
+        rows.append((sum(failure.count for failure in others), "", f"{len(others)} other reasons: see run.json"))
+    return rows
+
+
+def failure_lines(failures: Sequence[Failure]) -> list[str]:
+    """`405 × envelope connect: connection refused`, for a terminal or a log."""
+    rows = failure_rows(failures)
+    width = max((len(f"{count:,}") for count, _, _ in rows), default=0)
+    return [
+        printable(f"{f'{count:,}'.replace(',', ' '):>{width}} × {f'{operation}: ' if operation else ''}{text}")
+        for count, operation, text in rows
+    ]
+
+
+def cut(text: str, chars: int = MOST_CHARS) -> str:
+    return text if len(text) <= chars else text[: chars - 1] + "…"

@@ -1,0 +1,144 @@
+"""Sentences on whether the load generator kept up, and what to do if it did not."""
+
+from typing import Any
+
+from swarmproof.records.measurements.offered import TASKS
+from swarmproof.records.run.load_info import CrossCheck, LoadInfo, Unanswered
+from swarmproof.report.json_values import mapping
+from swarmproof.report.numbers import count, in_words, some
+
+#: How many of the seconds in which the generator was overloaded are listed.
+_SECONDS_NAMED = 5
+
+
+def generator_lines(load: dict[str, Any]) -> list[str]:
+    """Return all sentences about the generator. `load` is that part of run.json, here and below."""
+    info = LoadInfo.from_json(load)
+    if info.damaged:
+        return ["the load generator's statistics cannot be read"]
+    lines = [_early_end(info), _own_delay(info), _busy_seconds(info), arrivals_text(load), clock_text(load)]
+    if info.kernel_times is False:
+        lines.append("--receive-times kernel is unavailable, so response times end when the generator read the reply")
+    lines.append(unanswered_text(info.unanswered.to_json()))
+    lines += [
+        f"{feed.file} ran out after {some(feed.rows, 'row')}; further reads got no data" for feed in info.used_up_feeds
+    ]
+    lines.append(cross_check(info.little.to_json()) if info.little else "")
+    lines.append(lost_text(load))
+    lines.append(info.generator_advice or "")
+    return [line for line in lines if line]
+
+
+def _early_end(load: LoadInfo) -> str:
+    if not load.ended_by_script or load.start_ns is None or load.end_ns is None or load.run_time_s is None:
+        return ""
+    return f"the script ended the run after {(load.end_ns - load.start_ns) / 1e9:.1f} s of {load.run_time_s:g} s"
+
+
+def _own_delay(load: LoadInfo) -> str:
+    """Say how much the generator added to the response times, and how busy it was."""
+    parts = []
+    if load.hub_lag_p99_s is not None:
+        parts.append(f"added up to {in_words(load.hub_lag_p99_s)} to 99 % of the requests{_worst(load.hub_lag_max_s)}")
+    if load.unread_p99_s is not None:
+        parts.append(f"read 99 % of the replies within {in_words(load.unread_p99_s)}{_worst(load.unread_max_s)}")
+    if load.generator_cpu_share is not None:
+        parts.append(f"used {load.generator_cpu_share:.0%} of a core")
+    return f"the generator {', '.join(parts)}" if parts else ""
+
+
+def _worst(max_s: float | None) -> str:
+    return f" (worst: {in_words(max_s)})" if max_s is not None else ""
+
+
+def _busy_seconds(load: LoadInfo) -> str:
+    """Name the seconds in which the generator was later than the inaccuracy of timers explains."""
+    lagged, start_ns = load.lagged_seconds, load.start_ns
+    if not lagged:
+        return ""
+    which = ""
+    if start_ns is not None:
+        named = ", ".join(f"{max(0, second - start_ns // 1_000_000_000)} s" for second in lagged[:_SECONDS_NAMED])
+        which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
+    whose = "that second" if len(lagged) == 1 else "those seconds"
+    return f"the generator was overloaded for {some(len(lagged), 'second')}{which}: latencies in {whose} are unreliable"
+
+
+def arrivals_text(load: dict[str, Any]) -> str:
+    """Say what became of the requests or tasks that were due in an open load; "" in a closed one."""
+    info = LoadInfo.from_json(load)
+    if not info.rate:
+        return ""
+    issued, dropped, unissued = info.issued, info.dropped, info.unissued
+    parts = [f"{count(issued)} issued"] if issued is not None else []
+    parts += [f"{count(dropped)} dropped" if dropped else "none dropped"] if dropped is not None else []
+    parts += [f"{count(unissued)} due when the run ended"] if unissued else []
+    parts += [f"{count(empty)} reported no request"] if (empty := info.tasks_without_request) else []
+    text = f"arrivals at {info.rate} {info.rate_counts} per second: {', '.join(parts) or 'no counts were recorded'}"
+    if dropped:
+        text += " (no user was free in time: use more users (-u, --depth) or workers, or a lower rate)"
+    if info.rate_counts == TASKS:
+        text += "; all other rates count requests"
+    if info.unscheduled_classes:
+        text += f"; the rate does not apply to {', '.join(info.unscheduled_classes)}"
+    return text
+
+
+def unanswered_text(unanswered: Any) -> str:
+    """Say how many requests had no reply when the users were stopped, given `load.unanswered`; "" for none."""
+    waiting = Unanswered.from_json(mapping(unanswered))
+    if not (number := waiting.count):
+        return ""
+    were = "one request was" if number == 1 else f"{count(number)} requests were"
+    longest = in_words(waiting.longest_s)
+    return f"{were} unanswered when the users were stopped, after up to {longest}"
+
+
+def cross_check(little: Any) -> str:
+    """Say whether the measured times fill the users' time (Little's law), given `load.little`; "" if unchecked.
+
+    A user waits for a reply or thinks; with `--depth` each of its requests in flight counts as one.
+    """
+    law = CrossCheck.from_json(mapping(little))
+    found, expected = law.found, law.lanes
+    if found is None:
+        return ""
+    what = "users waiting or thinking" if law.think_ms else "requests in flight"
+    text = f"{_about(found)} {what}, {_about(expected)} expected"
+    match law.holds:
+        case True:
+            return f"cross-check passed: {text}"
+        case False:
+            return f"cross-check FAILED: {text}; some of the users' time is unaccounted for; use more workers"
+    return f"the run was too short for a cross-check: {text}"
+
+
+def _about(number: float) -> str:
+    return count(round(number)) if number >= 100 else f"{number:.3g}"
+
+
+def clock_text(load: dict[str, Any]) -> str:
+    """Say how well the clocks of the workers' machines are known; "" when all share the master's."""
+    known = (LoadInfo.from_json(load).clocks or {}).values()
+    apart = [clock for clock in known if not clock.shared]
+    if not apart:
+        return ""
+    error_s = max(clock.error_s for clock in apart)
+    return f"{len(apart)} of {len(known)} workers have separate clocks, with offsets known to ±{in_words(error_s)}"
+
+
+def lost_text(load: dict[str, Any]) -> str:
+    """Say which requests are missing because workers were lost; "" when no worker was."""
+    info = LoadInfo.from_json(load)
+    if not (lost := info.lost_workers):
+        return ""
+    parts = []
+    unreported, about = info.unreported_requests, info.unsalvaged_requests_about
+    if unreported:
+        parts.append(f"{unreported} requests recorded but not reported are missing from Locust's table only")
+    if about:
+        parts.append(f"about {about} requests are missing from all results")
+    if arrivals := info.lost_arrivals_about:
+        parts.append(f"about {arrivals} arrivals were not issued or not reported")
+    who = f"{len(lost)} workers were" if len(lost) > 1 else "one worker was"
+    return f"{who} lost: {'; '.join(parts) or 'no recorded data is missing'}"

@@ -1,0 +1,45 @@
+"""The table of percentiles, the same for a plan, plain Locust, report.html and Locust's own report."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
+from swarmproof.report.numbers import count, rate, times_of
+
+COLUMNS: Final = (
+    "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
+)  # fmt: skip
+_CELL: Final = 9
+
+
+def cells(summary: Summary) -> list[str]:
+    """One row, below COLUMNS."""
+    percentiles = (summary.p50_us, summary.p90_us, summary.p95_us, summary.p99_us, summary.p999_us, summary.p9999_us)
+    counts = [count(number) for number in (summary.count, summary.failed, summary.unknown)]
+    return [summary.operation, *counts, rate(summary.rate), *times_of(summary, (*percentiles, summary.max_us))]
+
+
+def names_with_total(store: LatencyStore) -> list[str | None]:
+    """The operations, followed by None for their total if there are several."""
+    names = store.operations()
+    return [*names, None] if len(names) > 1 else [*names]
+
+
+def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
+    """The rows for response time and for service time, by title. Empty if nothing was recorded."""
+    names = names_with_total(store)
+    titles = {RESPONSE: "Response time: from when the request was due", SERVICE: "Service time: from when it was sent"}
+    return {title: [cells(store.summary(name, kind)) for name in names] for kind, title in titles.items() if names}
+
+
+def table_lines(summaries: Sequence[Summary]) -> list[str]:
+    """Head and rows as aligned text; [] without rows."""
+    return _aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
+
+
+def _aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:
+    """Names at the left and figures at the right of their columns, which `fits_cells` widens as needed."""
+    widths = [max(_CELL - 1, *map(len, column)) if fits_cells else _CELL - 1 for column in zip(*rows, strict=True)][1:]
+    width = max(len(row[0]) for row in rows)
+    # A number that fills its cell still keeps a space before it.
+    return [row[0].ljust(width) + "".join(map(" {:>{}}".format, row[1:], widths)) for row in rows]

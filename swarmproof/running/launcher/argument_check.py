@@ -1,0 +1,61 @@
+"""Checks a command line against the locustfile's own parser, before anything is started.
+
+That takes a process of its own, because importing Locust patches the standard library. It runs the `inspect` job.
+"""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from swarmproof.core.redaction import remember_secret
+from swarmproof.core.redaction.logs import read_tail
+from swarmproof.load.fleet.startup.arguments import Answer, LocustfileInfo, Question
+from swarmproof.load.fleet.startup.inspection import IMPORT_WITHIN_S
+from swarmproof.load.fleet.startup.jobs import LOCUST_PROGRAM, InspectJob, job_environment
+from swarmproof.running.launcher.known_locustfiles import remember_info
+from swarmproof.running.launcher.last_words import last_words, why_not_loaded
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+
+_TAIL_BYTES: Final = 16 * 1024
+
+
+def check_arguments(question: Question, env: Mapping[str, str] | None = None) -> Answer:
+    """Import the locustfile with the additional variables `env`, and sort the command line. Raises TargetError."""
+    with tempfile.TemporaryFile() as result, tempfile.TemporaryFile() as log:
+        job = job_environment(InspectJob(question, result.fileno()))
+        with subprocess.Popen(
+            own_program(LOCUST_PROGRAM),
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+            pass_fds=[result.fileno()],
+            env={**os.environ, **(env or {}), **own_environment(env), **job},
+            start_new_session=True,
+        ) as process:
+            try:
+                process.wait()
+            finally:  # also what the locustfile has started
+                with contextlib.suppress(ProcessLookupError, PermissionError):
+                    os.killpg(process.pid, signal.SIGKILL)
+        result.seek(0)
+        found = json.loads(result.read() or "{}")
+        lines = read_tail(log, _TAIL_BYTES).splitlines()
+    if "answer" in found:
+        answer = Answer(**found["answer"] | {"defines": LocustfileInfo(**found["answer"]["defines"])})
+        files = [Path(file) for file in found["files"]]
+        remember_info(files, (env or {}) if question.locustfiles else None, answer.defines)
+        for secret in answer.secrets:
+            remember_secret(secret)
+        return answer
+    if process.returncode == -signal.SIGALRM:
+        raise TargetError(f"importing the locustfile took more than {IMPORT_WITHIN_S} s")
+    raise TargetError(
+        found.get("refused") or why_not_loaded(lines) or f"the locustfile cannot be run: {last_words(lines)}"
+    )

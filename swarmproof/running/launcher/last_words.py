@@ -1,0 +1,54 @@
+"""What Locust wrote before it ended without any load: the mistake in a locustfile as one sentence."""
+
+import re
+import sysconfig
+from collections.abc import Sequence
+from pathlib import PurePath
+from typing import Final
+
+_RAISED: Final = re.compile(r"(?:\w+\.)*[A-Z]\w*(?:Error|Exception|Exit|Interrupt|Warning)(?:: .*)?")
+_PLACE: Final = re.compile(r'\s+File "([^"<]+)", line (\d+)')
+#: What Locust prints of its tables when there was no request.
+_TABLE: Final = re.compile(r"Type +Name|-{4}|Response time percentiles| +Aggregated ")
+_LINES: Final = 5
+_MISSING: Final = re.compile(r"ModuleNotFoundError: No module named '([\w.]+)'")
+#: The folders of code that is not the user's, besides installed packages.
+_OUR_FOLDERS: Final = (PurePath(__file__).parents[2], PurePath(sysconfig.get_path("stdlib")))
+
+
+def last_words(lines: Sequence[str]) -> str:
+    """The end of its log on one line."""
+    said = [line for line in lines if line.strip() and not _TABLE.match(line)]
+    return " | ".join(said[-_LINES:]) or "nothing"
+
+
+def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
+    """From the end of its log; "" if that is not how a locustfile's own code ends. `image`: that of its pod."""
+    places = [found for line in lines if (found := _PLACE.match(line))]
+    raised = next((line for line in reversed(lines) if _RAISED.fullmatch(line)), "")
+    if not places or not raised:
+        return ""
+    path, number = places[-1].groups()
+    where = f"line {number} of {PurePath(path).name}"
+    if missing := _MISSING.fullmatch(raised):
+        if image:
+            return (
+                f"{where} imports {missing[1]!r}, which the image {image} lacks; install its package in the image, "
+                "or name your own module in `files` of [load.kubernetes]"
+            )
+        return (
+            f"{where} imports {missing[1]!r}, which is not installed here; install the package that has it "
+            "for the same Python as swarmproof"
+        )
+    if not any(_involves_locustfile(PurePath(place[1])) for place in places):
+        return (
+            f"swarmproof or Locust failed, outside the locustfile: {raised} ({where}); "
+            "please report this, with the output of `pip freeze`"
+        )
+    return f"the locustfile cannot be run{' in the pods' if image else ''}: {raised} ({where})"
+
+
+def _involves_locustfile(path: PurePath) -> bool:
+    """Whether a frame in this file is the user's code, or Locust's import of it."""
+    is_installed = not {"site-packages", "dist-packages"}.isdisjoint(path.parts)
+    return path.name == "load_locustfile.py" or not (is_installed or any(map(path.is_relative_to, _OUR_FOLDERS)))

@@ -1,0 +1,382 @@
+"""Starts Locust as processes: one standalone, or a master and its workers, headless or with the web UI.
+
+They listen on loopback by default. Each is `swarmproof.load.fleet.locust_with_records` with a job.
+"""
+
+import argparse
+import json
+import math
+import os
+import shlex
+import socket
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from swarmproof.core.exit_codes import EXIT_THRESHOLD
+from swarmproof.core.redaction import environment_for_children
+from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
+from swarmproof.load.fleet.startup import host_table
+from swarmproof.load.fleet.startup.jobs import (
+    GATEWAY_VARIABLE,
+    LOCUST_PROGRAM,
+    Job,
+    LoadJob,
+    PlanContext,
+    ReadJob,
+    RolesJob,
+    job_environment,
+)
+from swarmproof.load.fleet.startup.launch import EVERY_INTERFACE, Launch
+from swarmproof.load.fleet.startup.plan_options import _goes_to_swarmproof, pack
+from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
+from swarmproof.load.fleet.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
+from swarmproof.load.own_options import PREFIX
+from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
+from swarmproof.running.launcher.last_words import last_words, why_not_loaded
+from swarmproof.running.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
+from swarmproof.running.launcher.spare import SpareFirst, discard_spare
+from swarmproof.targets.base import LOOPBACK
+from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.runtime.node import Node, NodeSpec
+from swarmproof.targets.runtime.own_python import own_environment, own_program
+from swarmproof.targets.runtime.process import ChildProcess
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.targets.stores.address import PASSWORD_VARIABLE, without_password
+
+if TYPE_CHECKING:  # other runs need not import them
+    from swarmproof.running.launcher.pods.job import WorkerJob
+    from swarmproof.running.launcher.pods.worker import PodWorker
+
+__all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
+
+WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
+# SIGTERM lets Locust stop its users, write the last reports and the tables.
+STOP_WITHIN_S = 20.0
+# The end of a traceback: where it was raised, and what.
+_TRACEBACK_LINES: Final = 12
+_LOSSES_SHOWN: Final = 3
+# If the master cannot run the locustfile either, its message is the better one.
+_OWN_REFUSAL_WITHIN_S: Final = 2.0
+# Locust's own: 0 = fine, 1 = some requests failed. Everything else is a process that broke.
+LOCUST_EXITS = (0, 1)
+# Beside Locust's log: the report of `settings.Settings`.
+SETTINGS_NAME = "settings.json"
+SEVERAL_VALUES: Final = frozenset({"tags", "exclude_tags"})  # a released name
+_SWITCHES: Final = ("--master", "--csv-full-history", "--headful")
+_NOT_FOR_THE_READER: Final = ("--csv", "--csv-full-history", "--metrics-port", "--metrics-host", "--headful")
+
+
+@dataclass(frozen=True)
+class Load:
+    """How to run a scenario. `hosts`: option name without dashes -> address, such as {"host": "tcp://..."}."""
+
+    scenario: Path
+    users: int
+    spawn_rate: float | None = None
+    run_time_s: float | None = None
+    rate: str | None = None  # an open load, as swarmproof.records.rates reads it
+    arrivals: str = "constant"
+    arrivals_seed: int = 0
+    max_lateness_s: float | None = None
+    workers: int = 0
+    web_port: int | None = None
+    hosts: Mapping[str, str] = field(default_factory=dict)
+    targets: Sequence[str] = ()  # addresses for a locustfile that the plan names no host for
+    links: Mapping[int, int] = field(default_factory=dict)  # port of a target -> port of the link in front of it
+    options: Mapping[str, Any] = field(default_factory=dict)
+    launch: Launch = field(default_factory=Launch)
+    files: Sequence[Path] = ()  # all locustfiles, if `scenario` is one of several
+    env: Mapping[str, str] = field(default_factory=dict)
+    pods: "WorkerJob | None" = None  # a started Job, whose pods run the workers
+    _is_host_fixed: bool = False
+
+    @property
+    def locustfiles(self) -> Sequence[Path]:
+        return self.files or [self.scenario]
+
+
+def _from_here(bind_host: str) -> str:
+    return LOOPBACK if bind_host in EVERY_INTERFACE else bind_host
+
+
+def _typed(launch: Launch, *without: str) -> list[str]:
+    """Return the arguments of a typed `locust` command, without those that start workers or are named in `without`."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    for name in ("--master", *without):
+        parser.add_argument(name, action="store_true" if name in _SWITCHES else "store")
+    _, kept = parser.parse_known_args(launch.arguments or [])
+    return [*kept, "--processes", "0", "--exit-code-on-error", "1"] if launch.is_main_job else []
+
+
+def _script_arguments(load: Load, options: Mapping[str, Any]) -> list[str]:
+    """Return the user classes and options of the load. Classes come first, where no option can take them as values."""
+    return [*load.launch.classes, *pack(options), *load.launch.passed]
+
+
+class LocustFleet:
+    """The Locust processes of one run. `commander` is the master or only process; `finished` is set when it ends."""
+
+    def __init__(self, run: RunDirectory, load: Load, guard: Guard, say: Callable[[str], None]) -> None:
+        self.finished = threading.Event()
+        self.lost_workers: list[str] = []
+        self.web_address: str | None = None
+        self._run = run
+        self._load = load
+        self._guard = guard
+        self._say = say
+        self._stopping = False
+        self._pod_refusal = ""
+        self._pod_losses: list[str] = []
+        self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
+        launch = load.launch
+        source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
+        has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
+        self._environment = dict(load.env) | own_environment(load.env) | environment_for_children()
+        if source != USER_SCRIPT:  # numpy's BLAS threads spin when they start, and only a user's script might need them
+            self._environment["OPENBLAS_NUM_THREADS"] = "1"
+        if load.pods:
+            self._environment[GATEWAY_VARIABLE] = json.dumps([load.pods.gateway.url, load.pods.loaded_names])
+        self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
+        targets = [self._without_password(address) for address in load.targets]
+        self._source, self._context = source, PlanContext(targets, has_end, load.links, load._is_host_fixed)
+        arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
+        role: list[str] = []
+        self.workers: list[ChildProcess] = []
+        self._pod_workers: list[PodWorker] = []
+        if load.workers or launch.expect_workers:
+            host = launch.master_bind_host
+            port = launch.master_port if launch.expect_workers or launch.master_bind_port else free_ports(1)[0]
+            role += ["--master", "--master-bind-host", host, "--master-bind-port", str(port)]
+            role += ["--expect-workers", str(load.workers + launch.expect_workers)]
+            if not launch.expect_workers:
+                role += ["--expect-workers-max-wait", str(WORKERS_WITHIN_S)]
+            role += ["--enable-rebalancing"]
+            of_master = DECIDED_BY_PLAN - NOT_LOCUSTS  # the locustfile may have taken those names
+            options = {name: one for name, one in load.options.items() if name.replace("_", "-") not in of_master}
+            of_worker = _script_arguments(load, options)
+            if source == USER_SCRIPT and "host" in self._hosts:  # for listeners of `init`, as with Locust's --processes
+                of_worker += ["--host", self._hosts["host"]]
+            job = LoadJob(source, of_worker, self._context)
+            worker = ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
+            names = [f"locust-worker-{number + 1}" for number in range(load.workers)]
+            if load.pods:
+                self._pod_workers = self._in_pods(load.pods, names, job, port)
+            else:
+                self.workers = [self._process(name, job, worker) for name in names]
+        self.commander = self._process("locust", LoadJob(source, arguments, self._context, str(self._settings)), role)
+        logs = [self.commander.log_path, *(worker.log_path for worker in self._all_workers)]
+        self.output = ScriptOutput(logs if source == USER_SCRIPT else [], say)
+
+    def _spec(self, name: str, directory: Path, job: Job, role: Sequence[str] = ()) -> NodeSpec:
+        """Describe the process for a job. Its command line has only the locustfiles and the role, for `ps`."""
+        command = own_program(LOCUST_PROGRAM, "-f", ",".join(map(str, self._load.locustfiles)), *role)
+        return NodeSpec(name, command, directory, self._environment | job_environment(job))
+
+    def _process(self, name: str, job: LoadJob, role: Sequence[str]) -> ChildProcess:
+        spec = self._spec(name, self._run.nodes_dir / name, job, role)._replace(on_death=self._on_end)
+        # The plan's variables may affect imports, and a master or worker must show its role in `ps`.
+        guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
+        return ChildProcess(**spec._asdict(), guard=guard)
+
+    def _in_pods(self, pods: "WorkerJob", names: Sequence[str], job: LoadJob, port: int) -> "list[PodWorker]":
+        from swarmproof.running.launcher.pods.worker import PodWorker
+
+        env = {name: os.environ[name] for name in pods.table.variables} | self._environment | job_environment(job)
+        # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
+        for name in ("PYTHONPATH", GATEWAY_VARIABLE, *environment_for_children()):
+            env.pop(name, None)
+        if table := self._guard._environment.get(host_table.VARIABLE):
+            env[host_table.VARIABLE] = table
+        env |= environment_for_children(within="\n".join(env.values()))
+        return [
+            PodWorker(
+                name, self._run.nodes_dir / name, pods, session, env=env, master_port=port, on_end=self._on_pod_end
+            )
+            for name, session in zip(names, pods.sessions, strict=True)
+        ]
+
+    def _without_password(self, address: str) -> str:
+        """Return the address without its password, which Locust would show. The password goes into the environment."""
+        shown, password = without_password(address)
+        if password:
+            self._environment[PASSWORD_VARIABLE] = password
+        return shown
+
+    @property
+    def processes(self) -> Sequence[ChildProcess]:
+        """Those on this machine."""
+        return [self.commander, *self.workers]
+
+    @property
+    def _all_workers(self) -> "Sequence[ChildProcess | PodWorker]":
+        return [*self.workers, *self._pod_workers]
+
+    def start(self) -> None:
+        """Start all processes. Errors: TargetError."""
+        self.commander.start()
+        for worker in self._all_workers:
+            worker.start()
+        discard_spare()
+        if self._load.launch.expect_workers:
+            self._invite_workers()
+
+    def _invite_workers(self) -> None:
+        load, launch = self._load, self._load.launch
+        if launch.is_main_job:
+            command = ["locust"]
+        elif is_built_in(load.scenario):
+            command = ["locust", "-f", "-"]  # the master sends the file
+        else:  # it may not import our extension itself
+            files = ",".join(os.path.relpath(file) for file in load.locustfiles)
+            command = ["python", "-m", LOCUST_PROGRAM, "-f", files]
+        host = socket.gethostname() if launch.master_bind_host in EVERY_INTERFACE else launch.master_bind_host
+        command += ["--worker", "--master-host", host, "--master-port", str(launch.master_port)]
+        waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
+        self._say(f"waiting for {waiting} with: {shlex.join(command)}")
+        if is_loopback(launch.master_bind_host):
+            self._say("the master listens on loopback; workers on other machines need --master-bind-host")
+        elif loopback_ports([*load.hosts.values(), *load.targets]):
+            self._say(f"warning: the targets are on loopback, which workers on other machines cannot reach; {ADVICE}")
+
+    def terminate(self) -> None:
+        """Tell Locust to end, without waiting."""
+        self._stopping = True
+        self.commander.terminate()
+
+    def stop(self) -> None:
+        """End all processes, giving them time to write their records. It can be called again."""
+        self._stopping = True
+        self.commander.stop(STOP_WITHIN_S + self._load.launch.stop_timeout_s)
+        for worker in self._all_workers:
+            worker.stop(STOP_WITHIN_S)
+
+    def kill(self) -> None:
+        """End the processes on this machine at once, without reporting them as lost."""
+        self._stopping = True
+        for process in self.processes:
+            process.stop(0)
+
+    def final_reader(self, run: RunDirectory, task: Path) -> ChildProcess:
+        """A process that reads the keys in `task` at every node, with the locustfile and the options of the load."""
+        # It must not take the ports of a Locust that still runs, nor overwrite its files.
+        arguments = _typed(self._load.launch, *_NOT_FOR_THE_READER)
+        # The web UI may go on, and keep the port of its metrics.
+        options = {name: value for name, value in self._load.options.items() if not name.startswith("metrics")}
+        load = replace(self._load, web_port=None, run_time_s=1.0, workers=0)
+        arguments += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
+        spec = self._spec("final-reads", task.parent, ReadJob(self._source, arguments, self._context, str(task)))
+        return ChildProcess(**spec._asdict(), guard=self._guard)
+
+    def role_server(
+        self,
+        directory: Path,
+        addresses: Sequence[str] = (),
+        nodes: Sequence[tuple[str, int]] = (),
+        *,
+        is_loaded: bool = False,
+    ) -> NodeSpec:
+        """Describe the process that reports the roles of a cluster's nodes. The arguments are those of `RolesJob`."""
+        arguments = _typed(self._load.launch, *_NOT_FOR_THE_READER)
+        arguments += [*_script_arguments(self._load, self._load.options), "--headless", "--host", self._hosts["host"]]
+        job = RolesJob(self._source, arguments, self._context, addresses, nodes, is_loaded)
+        return self._spec("the locustfile", directory, job)
+
+    def wait_for_workers(self) -> None:
+        """Wait for the workers to exit after the load, and stop those that do not."""
+        for worker in self._all_workers:
+            if not worker.wait_for_exit(STOP_WITHIN_S):
+                worker.stop()
+
+    def settings(self) -> dict[str, list[str]]:
+        """Locust's settings on this machine: which are "applied" and which "ignored"; {} without any."""
+        found = self._found()
+        if not (found.get("applied") or found.get("ignored") or found.get("refused")):
+            return {}
+        # The Locust process ignores them, because they have already gone into the plan.
+        used = {one for one in found["ignored"] if one.partition(" ")[0] in self._load.launch.from_settings}
+        return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
+
+    def _option_warnings(self) -> list[str]:
+        """A warning for each option that went to `swarmproof run` although the loaded locustfile defines it too."""
+        defined = self._found().get("options", ())
+        return [_goes_to_swarmproof(flag) for flag in self._load.launch.unchecked_flags if flag in defined]
+
+    def refusal(self) -> str:
+        """Return why Locust rejected the locustfile or its options, or "" if it did not."""
+        return str(self._found().get("refused", "")) or why_not_loaded(self._last_lines()) or self._pod_refusal
+
+    def last_words(self) -> str:
+        """Return the last lines of Locust's log and the log's path, for an error message."""
+        return f"its output: {last_words(self._last_lines())} ({self.commander.log_path})"
+
+    def _last_lines(self) -> list[str]:
+        return [line.removeprefix(MARK) for line in self.commander.last_lines(_TRACEBACK_LINES)]
+
+    def _found(self) -> dict[str, Any]:
+        try:
+            found: dict[str, Any] = json.loads(self._settings.read_text("utf-8"))
+        except (OSError, ValueError):
+            return {}
+        return found
+
+    def problem(self) -> str | None:
+        """Return a message if Locust or a worker crashed or could not reach the targets, and otherwise None."""
+        load = read_run_info(self._run).load
+        if unreachable := load.unreachable:
+            return str(unreachable)
+        # A locustfile may set the exit code. It is 2 when a listener raises, which the check "user code" reports.
+        chosen = load.chosen_exit_code or (2 if load.user_errors else None)
+        if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
+            return f"Locust {self.commander.describe_end()}; {self.last_words()}"
+        if self.lost_workers:
+            reasons = f": {'; '.join(self._pod_losses[:_LOSSES_SHOWN])}" if self._pod_losses else ""
+            return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost{reasons}"
+        return None
+
+    def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:
+        own = "--" if is_built_in(load.scenario) else PREFIX  # the locustfile may use the same names
+        arguments = [f"{own}run-dir", str(run.path.resolve()), "-u", str(load.users)]
+        arguments += ["-r", f"{load.spawn_rate if load.spawn_rate is not None else load.users:g}"]
+        if load.run_time_s is not None:
+            arguments += ["-t", f"{max(1, math.ceil(load.run_time_s))}s"]
+        if load.web_port is not None:
+            arguments += ["--web-host", load.launch.web_host, "--web-port", str(load.web_port)]
+            base = load.options.get("web_base_path", "")
+            self.web_address = f"http://{_from_here(load.launch.web_host)}:{load.web_port}{base}"
+        else:
+            arguments += ["--headless", "--only-summary"]
+        if load.rate is not None:
+            arguments += [f"{own}rate", load.rate, f"{own}arrivals", load.arrivals]
+            arguments += [f"{own}arrivals-seed", str(load.arrivals_seed)]
+            if load.max_lateness_s is not None:
+                arguments += [f"{own}max-lateness", f"{load.max_lateness_s:g}"]
+        for name, address in self._hosts.items():
+            arguments += [f"--{name}", address]
+        return arguments
+
+    def _on_end(self, child: Node, sentence: str) -> None:
+        if child is self.commander:
+            self.finished.set()
+        elif child.exit_code not in LOCUST_EXITS and not self._stopping:
+            self.lost_workers.append(child.name)
+            self._say(sentence)
+
+    def _on_pod_end(self, worker: "PodWorker") -> None:
+        if self._stopping or self._load.pods is None:
+            return
+        if not (self._run.file(PROGRESS_JSONL).exists() or self.finished.is_set()):
+            # The master would wait for it in vain.
+            lines = [line.removeprefix(MARK) for line in worker.last_lines(_TRACEBACK_LINES)]
+            ended = f"{worker.name} ended before any load: {worker.describe_end()}; its output: {last_words(lines)}"
+            self._pod_refusal = self._pod_refusal or why_not_loaded(lines, self._load.pods.table.image) or ended
+            if not self.commander.wait_for_exit(_OWN_REFUSAL_WITHIN_S):
+                self.commander.kill()
+            self.finished.set()
+        elif worker.exit_code not in LOCUST_EXITS:
+            self.lost_workers.append(worker.name)
+            self._pod_losses.append(reason := worker.describe_end())
+            self._say(f"{worker.name} is lost: {reason}")

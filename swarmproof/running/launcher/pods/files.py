@@ -1,0 +1,318 @@
+"""Chooses the files that workers in pods get, and packs them.
+
+They get the locustfiles, the user's modules that these import, the files that they read while they are imported or
+name in a string, the folders and patterns that they name, and the plan's `files`. Feeds stay here, because
+the master hands out their rows.
+"""
+
+import ast
+import glob
+import io
+import os
+import re
+import zipfile
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from swarmproof.core.listing import name_some
+from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.load.fleet.startup.used_files import is_installed
+from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.running.launcher.pods.agent import BUILT_IN, FILES
+from swarmproof.running.launcher.scenarios import is_built_in
+from swarmproof.targets.runtime.errors import TargetError
+
+#: Each worker gets its own copy through the API server. Larger data belongs in a feed or in the image.
+MAX_BYTES: Final = 64 << 20
+MAX_FILES: Final = 5000
+_NAMES_SHOWN: Final = 12
+_SNIFFED_BYTES: Final = 64 * 1024
+_KUBECONFIG: Final = (
+    re.compile(rb'(?m)(^|")clusters"?:'),
+    re.compile(rb'(?m)(^|")contexts"?:'),
+)
+_LISTING: Final = ("glob", "iglob", "rglob", "iterdir", "listdir", "scandir", "walk")
+_PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY")
+_SECRET_NAME: Final = re.compile(r"(?i)secret|credential|\.(env|key|p12|pfx|jks|tfstate)$")
+
+
+@dataclass(frozen=True)
+class Bundle:
+    """The packed files. `cwd`, `locustfiles` and `import_path` are paths in a pod."""
+
+    archive: bytes
+    cwd: str
+    locustfiles: Sequence[str]
+    import_path: Sequence[str]
+    #: The size of each file in bytes, by its path from the working directory.
+    sizes: Mapping[str, int]
+    #: Files that the script seems to use and does not get, each with the reason.
+    withheld: Mapping[str, str]
+    #: The environment variables that the script reads by name.
+    variables: Sequence[str]
+
+    def describe(self) -> str:
+        return f"{name_some(list(self.sizes), _NAMES_SHOWN)} ({-(-sum(self.sizes.values()) // 1024):,} KiB)"
+
+
+def make_bundle(
+    locustfiles: Sequence[Path], info: LocustfileInfo, folder: Path, extra: Sequence[str], words: Iterable[str]
+) -> Bundle:
+    """Errors: TargetError.
+
+    `extra` are the plan's `files`, relative to `folder`. `words` are the values of options and variables, which may
+    name files too.
+    """
+    choice = _Choice(locustfiles, folder)
+    for pattern in extra:
+        choice.add_pattern(pattern)
+    for file in locustfiles:
+        choice.add_module(file)
+    for module, root in info.modules.items():
+        choice.add_module(Path(module), Path(root))
+    for opened in info.opened:
+        choice.add_data(Path(opened))
+    for word in words:
+        choice.add_named(word, folder)
+    choice.add_named_groups()
+    return choice.pack()
+
+
+class _Choice:
+    def __init__(self, locustfiles: Sequence[Path], folder: Path) -> None:
+        self._locustfiles, self._folder, self._cwd = locustfiles, _absolute(folder), Path.cwd()
+        homes = [file.parent for file in locustfiles if not is_built_in(file)]
+        #: Where Locust and Python look for the user's modules.
+        self._roots = dict.fromkeys([*homes, self._cwd])
+        self._roots |= dict.fromkeys(map(_absolute, filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))))
+        checkouts = [one for home in homes for one in home.parents if (one / ".git").exists()]
+        #: Data files outside these folders belong to this machine, and not to the test.
+        self._projects = [one for one in (*homes, self._folder, self._cwd, *checkouts[:1]) if one != one.parent]
+        self._files: dict[Path, int] = {}
+        self._scanned: set[Path] = set()
+        self._withheld: dict[Path, str] = {}
+        self._variables: set[str] = set()
+        #: The folders and patterns that the modules name, each with a folder to which it may be relative.
+        self._groups: dict[tuple[Path, str], None] = {}
+
+    def add_pattern(self, pattern: str) -> None:
+        """A file that is named exactly is sent even if it looks like a secret, such as a client's key."""
+        path = _absolute(self._folder / pattern)
+        if path.exists() and (reason := _why_never(path)):
+            raise TargetError(f"files in [load.kubernetes]: {pattern} is {reason}, which workers never get")
+        if path.is_file():
+            self._add(path)
+            return
+        matches = [path] if path.is_dir() else glob.glob(pattern, root_dir=self._folder, recursive=True)
+        found = [file for match in matches for file in _files_in(_absolute(self._folder / match))]
+        if not found:
+            raise TargetError(f"files in [load.kubernetes]: there is no file {pattern} in {self._folder}")
+        for file in found:
+            self._add_unless_secret(file)
+
+    def add_module(self, file: Path, root: Path | None = None) -> None:
+        """Add a module with what it imports and names. `root` is the entry of the import path that has it."""
+        if file in self._scanned or is_built_in(file) or (is_installed(file) and file not in self._locustfiles):
+            return
+        self._scanned.add(file)
+        self._add(file)
+        self._roots |= dict.fromkeys([root] if root else [])
+        try:
+            tree = ast.parse(file.read_bytes())
+        except (OSError, SyntaxError, ValueError):
+            return  # a compiled module; or Locust reports it
+        self._variables.update(_variables_in(tree))
+        for module in list(self._imported_by(tree, file)):
+            self.add_module(module)
+        for text in _strings_in(tree):
+            self.add_named(text, file.parent)
+        self._groups |= dict.fromkeys((base, text) for text in _groups_in(tree) for base in (self._cwd, file.parent))
+
+    def add_named_groups(self) -> None:
+        """One that exceeds the limits is left out, since it may be for output. A worker reports if it misses it."""
+        for base, text in self._groups:
+            path = _absolute(base / text)
+            is_inside = any(map(path.is_relative_to, self._projects))
+            if not is_inside or any(one.is_relative_to(path) for one in self._projects):
+                continue
+            matches = [path] if os.path.isdir(path) else glob.glob(text, root_dir=base, recursive=True)
+            before = dict(self._files)
+            try:
+                for file in (file for match in matches for file in _files_in(_absolute(base / match))):
+                    self.add_data(file)
+            except TargetError:
+                self._files, self._withheld[path] = before, "too large"
+
+    def add_named(self, text: str, beside: Path) -> None:
+        for base in (self._cwd, beside):
+            if "." in text or "/" in text:
+                self.add_data(_absolute(base / text.replace("\0", "")))
+
+    def add_data(self, file: Path) -> None:
+        if os.path.isfile(file) and not is_installed(file) and any(map(file.is_relative_to, self._projects)):
+            self._add_unless_secret(file)
+
+    def _add_unless_secret(self, file: Path) -> None:
+        projects = [one for one in self._projects if file.is_relative_to(one)]
+        inner = min((file.relative_to(one).parts for one in projects), key=len, default=(file.name,))
+        if reason := _why_never(file) or _why_private(file, inner):
+            self._withheld[file] = reason
+        else:
+            self._add(file)
+
+    def _add(self, file: Path) -> None:
+        self._files[file] = file.stat().st_size
+        if len(self._files) > MAX_FILES or sum(self._files.values()) > MAX_BYTES:
+            largest = _shown(max(self._files, key=self._files.__getitem__))
+            raise TargetError(
+                f"workers can get at most {MAX_FILES} files and {MAX_BYTES >> 20} MiB, and the largest is {largest}; "
+                "read large data with Feed, whose file stays here, or put it into the image"
+            )
+
+    def _imported_by(self, tree: ast.AST, file: Path) -> Iterator[Path]:
+        """Unlike the import of the locustfile, this also finds the imports inside functions."""
+        for node in ast.walk(tree):
+            roots: Iterable[Path] = self._roots
+            if isinstance(node, ast.Import):
+                names = [alias.name for alias in node.names]
+            elif isinstance(node, ast.ImportFrom):
+                names = [f"{node.module or ''}.{alias.name}".lstrip(".") for alias in node.names]
+                roots = file.parents[node.level - 1 : node.level] if node.level else roots
+            else:
+                continue
+            for root, parts in ((root, name.split(".")) for root in roots for name in names):
+                for package in (root.joinpath(*parts[:depth]) for depth in range(1, len(parts) + 1)):
+                    yield from filter(os.path.isfile, (package / "__init__.py", Path(f"{package}.py")))
+
+    def pack(self) -> Bundle:
+        """The files keep their places relative to each other and to the working directory."""
+        top = os.path.commonpath([self._cwd, *(file.parent for file in self._files)])
+
+        def in_pod(path: Path) -> str:
+            return os.path.normpath(os.path.join(FILES, os.path.relpath(path, top)))
+
+        archive = io.BytesIO()
+        with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as packed:
+            for file in self._files:
+                try:
+                    packed.write(file, os.path.relpath(file, top))
+                except OSError as error:
+                    raise TargetError(f"cannot read {_shown(file)} for the workers: {error.strerror}") from error
+        automatic = {self._cwd, *(file.parent for file in self._locustfiles)}
+        roots = [root for root in self._roots if root not in automatic and root.is_relative_to(top)]
+        return Bundle(
+            archive.getvalue(),
+            in_pod(self._cwd),
+            [f"{BUILT_IN}{file.name}" if is_built_in(file) else in_pod(file) for file in self._locustfiles],
+            [in_pod(root) for root in roots],
+            {_shown(file): size for file, size in self._files.items()},
+            {_shown(file): reason for file, reason in self._withheld.items() if file not in self._files},
+            sorted(self._variables),
+        )
+
+
+def _absolute(path: str | Path) -> Path:
+    """Symbolic links are kept, because the script uses their names."""
+    return Path(os.path.abspath(path))
+
+
+def _shown(file: Path) -> str:
+    return os.path.relpath(file)
+
+
+def _files_in(path: Path) -> Iterator[Path]:
+    if path.is_file():
+        yield path
+    for folder, folders, names in os.walk(path):
+        folders[:] = sorted(name for name in folders if name != "__pycache__" and not _why_never(Path(folder, name)))
+        yield from filter(Path.is_file, (Path(folder, name) for name in sorted(names)))
+
+
+def _head(file: Path) -> bytes:
+    with suppress(OSError), file.open("rb") as opened:
+        return opened.read(_SNIFFED_BYTES)
+    return b""
+
+
+def _why_never(path: Path) -> str:
+    """What the file or folder is, if not even the plan may send it; otherwise ""."""
+    for place in {path, path.resolve()}:
+        for folder in (place, *place.parents):
+            if folder.name == "runs" and folder.parent == Path.cwd():
+                return "part of the folder of runs"
+            if folder.name == ".git":
+                return "part of a Git repository's metadata"
+            if (folder / "pyvenv.cfg").exists() and not Path.cwd().is_relative_to(folder):
+                return "part of a virtual environment"
+            if (folder / RUN_JSON).exists() and (folder / "nodes").is_dir():
+                return "part of a run directory"
+    head = _head(path)
+    return "a kubeconfig" if all(pattern.search(head) for pattern in _KUBECONFIG) else ""
+
+
+def _why_private(file: Path, inner: Sequence[str]) -> str:
+    """Why the file is sent only if the plan names it; otherwise "". `inner` is its path within the project."""
+    linked = file.resolve().parts[-2:] if file.is_symlink() else ()
+    if any(part.startswith(".") for part in (*inner, *linked)):
+        return "hidden"
+    if _PRIVATE_KEY.search(_head(file)):
+        return "a private key"
+    return "possibly a secret" if any(map(_SECRET_NAME.search, (*inner, *linked))) else ""
+
+
+def _name_of(node: ast.AST) -> str:
+    return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""
+
+
+def _strings_in(node: ast.AST) -> Iterator[str]:
+    """The string literals that may be paths, also as `HERE / "data" / "a.csv"`, except for the arguments of Feed."""
+    if isinstance(node, ast.Call) and _name_of(node.func) == "Feed":
+        return
+    if parts := _path_parts(node):
+        yield "/".join(parts)
+    for child in ast.iter_child_nodes(node):
+        yield from _strings_in(child)
+
+
+def _groups_in(node: ast.AST) -> Iterator[str]:
+    """The literals that may be folders or patterns. A plain word counts only if it is assigned or used as a path."""
+    name = _name_of(node.func) if isinstance(node, ast.Call) else ""
+    parts: list[str] = []
+    if isinstance(node, ast.Call) and name in _LISTING:
+        parts = _path_parts(node.func.value) if isinstance(node.func, ast.Attribute) else []
+        parts += [part for one in node.keywords if one.arg == "root_dir" for part in _path_parts(one.value)]
+        parts += ["**"] * (name == "rglob") + [part for one in node.args[:1] for part in _path_parts(one)]
+    elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value:
+        parts = _path_parts(node.value)
+    elif not isinstance(node, ast.Constant) or "/" in str(node.value):
+        parts = _path_parts(node)
+    text = "/".join(parts)
+    if re.search(r"\w", text) and "\0" not in text:  # not "*/*"
+        yield text
+    elif name != "Feed":
+        for child in ast.iter_child_nodes(node):
+            yield from _groups_in(child)
+
+
+def _path_parts(node: ast.AST) -> list[str]:
+    if isinstance(node, ast.Constant) and isinstance(node.value, str) and "\n" not in node.value:
+        return [node.value]
+    if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div):
+        return [*_path_parts(node.left), *_path_parts(node.right)]
+    if isinstance(node, ast.Call) and _name_of(node.func) in ("Path", "join", "joinpath"):
+        return [part for argument in node.args for part in _path_parts(argument)]
+    return []
+
+
+def _variables_in(tree: ast.AST) -> Iterator[str]:
+    """The names in `os.environ["NAME"]`, `os.environ.get("NAME")` and `os.getenv("NAME")`."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Subscript) and _name_of(node.value) == "environ":
+            yield from _path_parts(node.slice)
+        elif isinstance(node, ast.Call) and node.args:
+            is_of_environ = isinstance(node.func, ast.Attribute) and _name_of(node.func.value) == "environ"
+            if is_of_environ or _name_of(node.func) == "getenv":
+                yield from _path_parts(node.args[0])

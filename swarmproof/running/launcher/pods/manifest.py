@@ -1,0 +1,94 @@
+"""The Job of the workers, and the permissions that it takes. It contains nothing of the plan but the image's name."""
+
+import math
+from typing import Final
+
+from swarmproof.running.launcher.pods.agent import MAIN_SOCKET, SCRATCH
+from swarmproof.running.plan.load_tables import KubernetesTable
+from swarmproof.targets.kubernetes_api import Object, Permission, labels
+
+CONTAINER: Final = "worker"
+#: As in deploy/kubernetes/fleet-role.yaml. Servers before 1.35 ask for `get` when an exec uses a WebSocket.
+PERMISSIONS: Final = (
+    Permission("create", "jobs"),
+    Permission("delete", "jobs"),
+    Permission("list", "pods"),
+    Permission("watch", "pods"),
+    Permission("create", "pods", "exec"),
+    Permission("get", "pods", "exec"),
+    Permission("list", "events"),
+)
+#: Kubernetes removes a finished Job after this time, if the supervisor has not.
+REMOVED_AFTER_S: Final = 10
+#: The user of the Dockerfile's image. Kubernetes needs a number to verify that it is not root.
+_USER: Final = 10001
+
+# The container's main process. It ends when no agent arrives in time, when the agent ends, or on SIGTERM, which process
+# 1 would otherwise ignore. A worker must not stop in order then, or its absence would go unnoticed.
+_MAIN: Final = f"""\
+import os, signal, socket, sys
+signal.signal(signal.SIGTERM, lambda *_: os._exit(143))
+listener = socket.socket(socket.AF_UNIX)
+listener.bind({MAIN_SOCKET!r})
+listener.listen()
+listener.settimeout(int(sys.argv[1]))
+try:
+    agent, _ = listener.accept()
+except socket.timeout:
+    sys.exit("no supervisor has connected")
+listener.close()
+sys.exit(agent.recv(1) != bytes(1))
+"""
+
+
+def job_manifest(name: str, run: str, table: KubernetesTable, workers: int, deadline_s: float) -> Object:
+    """The Job, which Kubernetes ends after `deadline_s` in any case. Its pods meet the `restricted` security level."""
+    marks = {labels.RUN: run, labels.ROLE: "worker"}
+    container = {
+        "name": CONTAINER,
+        "image": table.image,
+        "command": ["python3", "-c", _MAIN, str(math.ceil(table.start_within))],
+        "env": [{"name": "HOME", "value": SCRATCH}, {"name": "PYTHONUNBUFFERED", "value": "1"}],
+        "resources": {
+            "requests": {"cpu": table.cpu, "memory": table.memory},
+            "limits": {"memory": table.memory, **({"cpu": table.cpu_limit} if table.cpu_limit else {})},
+        },
+        "securityContext": {
+            "allowPrivilegeEscalation": False,
+            "capabilities": {"drop": ["ALL"]},
+            "readOnlyRootFilesystem": True,
+        },
+        "volumeMounts": [{"name": "scratch", "mountPath": SCRATCH}],
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+    }
+    pod = {
+        "restartPolicy": "Never",
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "terminationGracePeriodSeconds": 2,
+        "nodeSelector": table.node_selector,
+        "imagePullSecrets": [{"name": table.pull_with}] if table.pull_with else [],
+        "securityContext": {
+            "runAsNonRoot": True,
+            "runAsUser": _USER,
+            "runAsGroup": _USER,
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+        "containers": [container],
+        "volumes": [{"name": "scratch", "emptyDir": {}}],
+    }
+    return {
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": {"name": name, "labels": marks},
+        "spec": {
+            "completions": workers,
+            "parallelism": workers,
+            # A failed pod is not replaced, and does not end the others.
+            "completionMode": "Indexed",
+            "backoffLimitPerIndex": 0,
+            "activeDeadlineSeconds": math.ceil(deadline_s),
+            "ttlSecondsAfterFinished": REMOVED_AFTER_S,
+            "template": {"metadata": {"labels": marks}, "spec": pod},
+        },
+    }

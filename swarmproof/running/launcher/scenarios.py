@@ -1,0 +1,48 @@
+"""Finds the locustfiles of a load: a built-in scenario, files, or folders."""
+
+import os
+from importlib import resources
+from pathlib import Path
+
+from swarmproof.targets.runtime.errors import TargetError
+
+SCENARIOS_PACKAGE = "swarmproof.locustfiles"
+
+
+def scenario_names() -> list[str]:
+    """The scenarios that come with the program."""
+    names = (entry.name for entry in resources.files(SCENARIOS_PACKAGE).iterdir())
+    return sorted(name.removesuffix(".py") for name in names if name.endswith(".py") and not name.startswith("_"))
+
+
+def find_scenario(name: str, beside: Path | None = None) -> Path:
+    """The file that stands for `find_locustfiles`: the first of the user's own, if any. Errors: TargetError."""
+    return min(find_locustfiles(name, beside), key=is_built_in)
+
+
+def find_locustfiles(names: str, beside: Path | None = None) -> list[Path]:
+    """Built-in scenarios, files and folders between commas, seen from `beside` before here. Errors: TargetError."""
+    return [file for name in names.split(",") for file in _find(name.strip(), beside)]
+
+
+def _find(name: str, beside: Path | None) -> list[Path]:
+    if name in scenario_names():
+        return [Path(str(resources.files(SCENARIOS_PACKAGE) / f"{name}.py"))]
+    for base in (*([beside] if beside is not None else []), Path()):
+        path = base / name
+        if path.is_file():
+            return [path.resolve()]
+        if name and path.is_dir():  # by Locust's rules
+            found = [Path(folder, file) for folder, _, files in os.walk(path.resolve()) for file in files]
+            if found := [one for one in found if one.suffix == ".py" and one.name[0] != "_" and one.is_file()]:
+                return found
+            raise TargetError(f"there is no locustfile in the folder {name}")
+    raise TargetError(
+        f"there is no scenario {name!r}; the built-in ones are: {', '.join(scenario_names())} "
+        "(or give the path of a locustfile)"
+    )
+
+
+def is_built_in(scenario: Path) -> bool:
+    """Whether it came with the program; a file of the same name elsewhere is the user's own."""
+    return scenario.parent == Path(str(resources.files(SCENARIOS_PACKAGE)))

@@ -1,0 +1,126 @@
+"""The [[fault]] table of a plan."""
+
+from difflib import get_close_matches
+from typing import Annotated, Final, Literal
+
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, field_validator, model_validator
+
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.kinds.commands import COMMAND
+from swarmproof.faults.options import RESERVED
+from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
+from swarmproof.records.periods import parse_period_s
+from swarmproof.targets.tables import Duration
+
+#: Part of the format of run.json: every stored fault has these keys, with null for an option that was not given.
+FAULT_OPTIONS: Final = (
+    *("mode", "delay", "share", "bytes", "cut_links", "torn"),
+    *("names", "jump", "drift", "command", "check", "heal"),
+)
+
+# A released name.
+Text = Annotated[str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value)]
+
+
+class FaultTable(BaseModel):
+    """One fault. Any further keys are the options that its kind declares."""
+
+    model_config = ConfigDict(extra="allow", frozen=True)
+
+    kind: str
+    """The kind of fault; `swarmproof faults` lists them with their options."""
+    target: str
+    """`leader`, `follower`, `node N`, `majority`, `all` or a name; also `leader of NAME` and `random of NAME`."""
+    at: Duration | None = None
+    """When to inject it, counted from the start of the load."""
+    every: Annotated[tuple[float, float], BeforeValidator(parse_period_s)] | None = None
+    """The interval at which it repeats, such as `"20s ± 2s"`."""
+    restart_after: Duration | None = None
+    """How long a killed process stays down."""
+    for_: Duration | None = Field(None, alias="for")
+    """How long any other fault lasts."""
+    count: int | None = Field(None, ge=1)
+    """The maximum number of injections, with `every`."""
+    after_operations: int | None = Field(None, ge=1)
+    """Inject it after this many operations, instead of `at`."""
+    in_flight: int | None = Field(None, ge=1)
+    """Inject it when this many writes are in flight on the leader, if the cluster reports that number."""
+    toxics: list[str] = []
+    """For `link`: the toxics to apply, such as `"latency=50ms±10ms"`."""
+    links: Literal["peers", "clients"] | None = None
+    """For `link`: the links between nodes, or those of the clients."""
+
+    @classmethod
+    def from_spec(cls, spec: FaultSpec) -> "FaultTable":
+        """The table that means the same as a parsed `--fault`."""
+        same = ("kind", "target", "count", "after_operations", "in_flight", "toxics", "links")
+        every = f"{spec.every_s}s ± {spec.jitter_s}s" if spec.every_s is not None else None
+        times = {"at": spec.at_s, "for": spec.heal_after_s, "every": every}
+        return cls.model_validate({key: getattr(spec, key) for key in same} | times | dict(spec.options))
+
+    @model_validator(mode="before")
+    @classmethod
+    def _with_options(cls, table: object) -> object:
+        if not isinstance(table, dict):
+            return table
+        if isinstance(table.get("kind"), str) and isinstance(table.get("target"), str):
+            kind, target = canonical(table["kind"], table["target"])
+            table = {**table, "kind": kind, "target": target}
+        for key, value in table.items():
+            if key not in RESERVED and not (value is None and key in FAULT_OPTIONS):
+                _check_option(table.get("kind"), key, value)
+        # For a command, `target` is only a label. Released options stay attributes, and keys of run.json.
+        label = {"target": "system"} if table.get("kind") == COMMAND else {}
+        return {**dict.fromkeys(FAULT_OPTIONS), **label, **table}
+
+    @field_validator("kind")
+    @classmethod
+    def _known(cls, kind: str) -> str:
+        return check_kind(kind)
+
+    @model_validator(mode="after")
+    def _complete(self) -> "FaultTable":
+        if self.restart_after is not None and self.for_ is not None:
+            raise ValueError("give restart_after or for, not both")
+        self.spec()
+        return self
+
+    def _templates(self) -> list[tuple[str, str]]:
+        """(key, text) for each text that may contain references."""
+        spec = self.spec()
+        return list(spec.options) if spec.kind == COMMAND else spec._version.texts() if spec._version else []
+
+    def spec(self) -> FaultSpec:
+        given = (self.model_extra or {}).items()
+        return fault_spec(
+            self.kind,
+            self.target,
+            at_s=self.at,
+            period=self.every,
+            count=self.count,
+            heal_after_s=self.restart_after if self.restart_after is not None else self.for_,
+            after_operations=self.after_operations,
+            in_flight=self.in_flight,
+            toxics=self.toxics,
+            links=self.links,
+            options=[(name, option_of(self.kind, name).text(value)) for name, value in given if value is not None],
+        )
+
+
+def _check_option(kind: object, key: str, value: object) -> None:
+    """Raise an error that is located at the key, so that the message can give its line."""
+    try:
+        accepted = [option.name for option in CATALOGUE[check_kind(str(kind))].accepts]
+    except FaultMistake:
+        if kind is not None or key in FAULT_OPTIONS:
+            return  # the error in `kind` is reported
+        accepted = []
+    if key not in accepted and (not accepted or get_close_matches(str(key), RESERVED)):
+        raise ValidationError.from_exception_data("fault", [{"type": "extra_forbidden", "loc": (key,), "input": value}])
+    try:
+        option = option_of(str(kind), key)
+        option.read(option.text(value))
+    except ValueError as error:
+        raise ValidationError.from_exception_data(
+            "fault", [{"type": "value_error", "loc": (key,), "input": value, "ctx": {"error": error}}]
+        ) from error

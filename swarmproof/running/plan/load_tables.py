@@ -1,0 +1,150 @@
+"""What a plan may say about its load."""
+
+import re
+from importlib import resources
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, model_validator
+
+from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.records.periods import parse_load_rate
+from swarmproof.targets.tables import STRICT, Duration, Environment, PathText
+
+Rate = Annotated[str, BeforeValidator(parse_load_rate)]
+Option = PathText | int | float | bool | list[PathText | int | float | bool]
+
+
+class StageTable(BaseModel):
+    """One stage of an open load: `rate` such as 500 or "0..5000", and for how long; only the last may go on."""
+
+    model_config = STRICT
+
+    rate: str | int | float
+    """Requests or tasks per second, or a ramp such as `"0..5000"`."""
+    duration: Duration | None = Field(None, gt=0)
+    """How long the stage lasts. Optional for the last stage."""
+
+    def __str__(self) -> str:
+        return f"{self.rate}" if self.duration is None else f"{self.rate} for {self.duration:.12g}s"
+
+
+def _check_cpu(text: str) -> str:
+    if not re.fullmatch(r"\d+m|\d+(\.\d+)?", text) or not float(text.removesuffix("m")):
+        raise ValueError('write a number of cores, such as 1 or "500m"')
+    return text
+
+
+def _check_memory(text: str) -> str:
+    if not re.fullmatch(r"[1-9]\d*(\.\d+)?[MG]i?", text):
+        raise ValueError('write a size with a unit of Kubernetes, such as "512Mi" or "2Gi"')
+    return text
+
+
+Cores = Annotated[
+    str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value), AfterValidator(_check_cpu)
+]
+Memory = Annotated[str, AfterValidator(_check_memory)]
+
+
+class KubernetesTable(BaseModel):
+    """Runs the workers as a Job in Kubernetes."""
+
+    model_config = STRICT
+
+    image: str = Field(min_length=1)
+    """An image with the same swarmproof as this machine, and the packages that the locustfile imports."""
+    context: str | None = Field(None, min_length=1)
+    """The context in the kubeconfig. Default: that of the plan's `kubernetes` target, never the current one."""
+    namespace: str | None = Field(None, min_length=1)
+    """An existing namespace for the Job. Default: that of the plan's `kubernetes` target."""
+    kubeconfig: PathText | None = None
+    """The kubeconfig file. Default: that of the target, or `KUBECONFIG`, or `~/.kube/config`."""
+    cpu: Cores = "500m"
+    """The CPU that each pod requests."""
+    cpu_limit: Cores | None = None
+    """Each pod's CPU limit, for namespaces that require one. A worker that it stops delays its requests."""
+    memory: Memory = "512Mi"
+    """Each pod's memory, as its request and its limit."""
+    files: list[PathText] = []
+    """Further files, folders or patterns that the workers get, relative to the plan."""
+    variables: list[str] = []
+    """Names of this shell's variables that the workers get, besides `env` of `[load]`."""
+    node_selector: dict[str, str] = {}
+    """Labels of the nodes on which the pods may run."""
+    pull_with: str | None = None
+    """The name of an existing Secret with the login for the image's registry."""
+    start_within: Duration = Field(120.0, gt=0)
+    """How long the pods may take to be scheduled, pull the image and start."""
+
+
+class LoadTable(BaseModel):
+    """The load: which scenario, how many users, how long. `rate` (or stages) makes it open, `engine` fast."""
+
+    model_config = STRICT
+
+    locustfile: PathText
+    """A built-in scenario by name, or locustfiles and folders (comma-separated, relative to the plan)."""
+    users: int = Field(20, ge=1)
+    """Number of users."""
+    spawn_rate: float | None = Field(None, gt=0)
+    """Users started per second; all at once by default."""
+    rate: Rate | None = None
+    """Open-loop load: total requests or tasks per second, whether or not the server keeps up."""
+    rate_counts: Literal["auto", "requests", "tasks"] = "auto"
+    """What the rate counts; `auto` is the requests of swarmproof's user classes, or tasks if there is no such class."""
+    stage: list[StageTable] = []
+    """Open-loop load in stages, as `[[load.stage]]` tables, instead of `rate`."""
+    arrivals: Literal["constant", "poisson"] = "constant"
+    """Open-loop load: evenly spaced, or at random as from many independent clients."""
+    max_lateness: Duration | None = Field(None, gt=0)
+    """Open-loop load: a request that no user could send within this time is dropped and counted; 10 s by default."""
+    run_time: Duration | None = None
+    """Duration of the load. Required here or as `-t`, except with `--web` or a load shape that ends."""
+    workers: int = Field(0, ge=0, le=256)
+    """Locust worker processes; 0 is one process for everything."""
+    kubernetes: KubernetesTable | None = None
+    """Run the workers [in Kubernetes](../guides/fleets.md#workers-in-kubernetes), as a `[load.kubernetes]` table."""
+    host: str | None = None
+    """The address to load: an external system, or a reference such as `{app.url}`."""
+    env: Environment = {}
+    """Environment variables for the locustfile. References such as `{postgres.url}` are replaced."""
+    engine: bool = False
+    """Drive all connections in one loop instead of running tasks, for throughput."""
+    options: dict[str, Option] = {}
+    """Options of the scenario, as `depth = 8` for `--depth 8`; a list gives several values."""
+
+    @model_validator(mode="after")
+    def _one_schedule(self) -> "LoadTable":
+        if self.stage and self.rate is not None:
+            raise ValueError("give rate or [[load.stage]], not both")
+        if self.schedule() is None and (self.arrivals != "constant" or self.max_lateness is not None):
+            raise ValueError("arrivals and max_lateness apply to open-loop load; give it a rate")
+        self._check_options()
+        return self
+
+    @property
+    def _is_built_in(self) -> bool:
+        """Whether `locustfile` names one built-in scenario."""
+        name = self.locustfile
+        return name.isidentifier() and (resources.files("swarmproof") / "locustfiles" / f"{name}.py").is_file()
+
+    def _check_options(self) -> None:
+        """Raise ValueError for an entry of `options` that another key of this table would override."""
+        decided = {"users", "spawn_rate", "locustfile", *(["run_time"] if self.run_time is not None else [])}
+        if self.schedule() is not None and self._is_built_in:  # a locustfile may have options of these names
+            decided |= {"rate", "arrivals", "arrivals_seed", *(["max_lateness"] if self.max_lateness else [])}
+        for name in decided.intersection(map(key_of, self.options)):
+            key = "`seed` in the plan" if name == "arrivals_seed" else f"`{name}` in [load]"
+            raise ValueError(f"the option {name} would have no effect; set {key} instead")
+
+    def schedule(self) -> str | None:
+        """The rate with all its stages; None for a closed load."""
+        if self.rate is not None:
+            return self.rate
+        return parse_load_rate(" then ".join(map(str, self.stage))) if self.stage else None
+
+    @property
+    def locust_options(self) -> dict[str, Option]:
+        """`options`, and those that the other keys stand for."""
+        counts: dict[str, Option] = {} if self.rate_counts == "auto" else {"rate_counts": self.rate_counts}
+        return {**counts, **self.options, **({"engine": True} if self.engine else {})}

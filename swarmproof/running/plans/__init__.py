@@ -1,0 +1,1 @@
+"""The built-in plans that belong to no single system. The others are in the folders of `swarmproof.systems`."""

@@ -1,0 +1,31 @@
+"""Loads the checkers and the report's templates while Locust starts, when the supervisor would only wait.
+
+That takes about half a second, which would otherwise be added to every run.
+"""
+
+import gc
+from collections.abc import Callable
+from importlib import import_module
+from typing import Final
+
+#: The templates that the report of nearly every run needs.
+_TEMPLATES: Final = (
+    *("run.html", "base.html", "macros.html", "generator.html", "page.css", "charts.js"),
+    *("services.html", "service_charts.html", "targets.html", "ledgers.html"),
+)
+
+
+def preload_conclusion(is_idle: Callable[[], bool]) -> None:
+    """Import the conclusion, and prepare its report for as long as `is_idle()`: the load must not be disturbed."""
+    gc.disable()
+    try:
+        import_module("swarmproof.report.conclusion")
+        import_module("swarmproof.records.measurements.hlog")
+        templates = import_module("swarmproof.report.pages.page").TEMPLATES
+        for name in _TEMPLATES:
+            if is_idle():
+                templates.get_template(name)
+        if is_idle():
+            import_module("plotly.offline")
+    finally:
+        gc.enable()

@@ -1,0 +1,140 @@
+"""A plan with everything that follows from it. Runs, `--dry-run`, `swarmproof up` and the searches read this object.
+
+Its parts are computed on first use, because importing a locustfile takes a second and may have side effects.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from pathlib import Path
+from typing import Final
+
+from swarmproof.faults.needs import ResolvedFault
+from swarmproof.faults.scheduling.schedule import ScheduledFault, build_schedule
+from swarmproof.load.fleet.startup.arguments import Question
+from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.running.launcher.argument_check import check_arguments
+from swarmproof.running.launcher.inspection import LocustfileInfo, inspect_locustfile
+from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.running.plan.early_environment import early_environment
+from swarmproof.running.plan.graph import Edges
+from swarmproof.running.plan.networks import NetworkChoice, choose_network
+from swarmproof.running.plan.schema import Plan
+from swarmproof.running.plan.services import Services
+from swarmproof.running.plan.warnings import warnings
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.sockets.ports import _claim, free_ports
+from swarmproof.targets.tables import TargetTable
+
+DEFAULT_WEB_PORT: Final = 8089
+NO_RUN_TIME: Final = "the plan has no run_time; give it one in [load] or with -t, such as -t 60s"
+
+
+@dataclass(frozen=True)
+class ResolvedPlan:
+    """A validated plan with its services, faults, schedule, network and locustfiles.
+
+    Each part is computed on first use and then kept. So `swarmproof up` needs no locustfile, and a run imports its
+    locustfile in advance only if a decision depends on that.
+    """
+
+    plan: Plan
+    #: The folder that the plan's relative paths start from; None for the working directory.
+    folder: Path | None = None
+    launch: Launch = field(default_factory=Launch)
+    #: Whether a user starts the load and injects faults, in the web UI or after `swarmproof up`.
+    is_interactive: bool = False
+
+    def check(self) -> None:
+        """Resolve the parts that every run needs. Raises TargetError, FaultMistake or PlanError."""
+        _ = self.locustfiles, self.schedule, self.network
+
+    @property
+    def services(self) -> Services:
+        """The plan's targets as written, with their dependencies."""
+        return self.plan._services
+
+    @cached_property
+    def start_order(self) -> Edges:
+        """For each target, the targets that must be ready before it starts."""
+        graph = self.services.graph
+        # A plan whose load uses references does not rely on the listed order.
+        return graph.dependencies if self.plan.check_references() else graph.start_order()
+
+    @cached_property
+    def faults(self) -> Sequence[ResolvedFault]:
+        """The plan's faults, each with the targets that it selects and the links, disks and clocks that it needs."""
+        return tuple(self.plan._resolved_faults())
+
+    @cached_property
+    def schedule(self) -> Sequence[ScheduledFault]:
+        """Every injection, in the order in which they are due. Raises FaultMistake."""
+        return tuple(build_schedule([fault.spec for fault in self.faults], self.plan.seed, self.plan.load.run_time))
+
+    @cached_property
+    def network(self) -> NetworkChoice:
+        """The targets that get network namespaces. Raises PlanError if no network supports the faults."""
+        return choose_network(self.plan, self.launch, by_hand=self.is_interactive)
+
+    @cached_property
+    def tables(self) -> Sequence[TargetTable]:
+        """The targets to start, with absolute paths and with the links, disks and clocks that the faults need."""
+        return tuple(started_in(self.folder, self.network.tables))
+
+    @cached_property
+    def warnings(self) -> Sequence[str]:
+        """The settings that will not have their intended effect."""
+        return (*self.network.warnings, *(() if self.is_interactive else warnings(self.plan, self.schedule)))
+
+    @cached_property
+    def web_port(self) -> int:
+        """The port of the web UI: the requested one, else Locust's default if it is free, else any free port."""
+        return self.launch.web_port or (DEFAULT_WEB_PORT if _claim(DEFAULT_WEB_PORT) else free_ports(1)[0])
+
+    @cached_property
+    def locustfiles(self) -> Sequence[Path]:
+        """The files of `[load] locustfile`. Raises TargetError if one does not exist."""
+        return tuple(find_locustfiles(self.plan.load.locustfile, self.folder))
+
+    @property
+    def scenario(self) -> Path:
+        """The locustfile that names the load: the user's first one, or else the first built-in one."""
+        return min(self.locustfiles, key=is_built_in)
+
+    @cached_property
+    def defines(self) -> LocustfileInfo:
+        """What the locustfiles define. This may import them in another process. Raises TargetError if that fails."""
+        return inspect_locustfile(self.locustfiles, early_environment(self.plan), self.launch.passed)
+
+    @cached_property
+    def checked_defines(self) -> LocustfileInfo:
+        """As `defines`, but the import also checks `[load] options` and registers their secret values for redaction."""
+        names, options = ",".join(map(str, self.locustfiles)), self.plan.load.locust_options
+        question = Question([], {}, names, is_built_in(self.scenario), has_plan=True, plan_options=options)
+        return check_arguments(question, early_environment(self.plan)).defines
+
+    @cached_property
+    def shapes(self) -> Sequence[str] | None:
+        """The names of the locustfiles' load shapes; None if the files cannot be imported before the services run."""
+        if is_built_in(self.scenario):
+            return ()
+        try:
+            return self.defines.shapes
+        except TargetError:  # Locust imports them again, and then reports the error or the missing shape
+            return None
+
+    @property
+    def needs_shape(self) -> bool:
+        """Whether only a load shape could end the load: it has no run time, and no user is expected to stop it."""
+        is_stopped_by_user = self.is_interactive or self.launch.is_main_job or self.launch.may_be_endless
+        return self.plan.load.run_time is None and not is_stopped_by_user
+
+    @property
+    def lacks_end(self) -> bool:
+        """Whether the load needs a shape, and is known to have none."""
+        return self.needs_shape and self.shapes is not None and not self.shapes
+
+
+def started_in(folder: Path | None, tables: Sequence[TargetTable]) -> list[TargetTable]:
+    """The tables with their relative paths, such as a command's `cwd`, resolved against the plan's folder."""
+    return [table if folder is None else table.relative_to(folder) for table in tables]

@@ -1,0 +1,173 @@
+"""What a capacity search is asked for, checked before anything starts."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
+from swarmproof.faults.variants import implementation
+from swarmproof.judge.checks.performance.limit_names import METRIC_PREFIX, why_merged
+from swarmproof.judge.checks.performance.limits import MEMORY, Limit, read_limit
+from swarmproof.judge.observations.rules import parse_tolerance
+from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.records.measurements.offered import REQUESTS, TASKS
+from swarmproof.records.periods import parse_duration_s
+from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.overrides import Overrides, _typed_limits, override, parsed
+from swarmproof.running.search.variants import BasePlan
+
+#: A server that sheds load answers quickly, and would meet any limit on latency.
+DEFAULT_FAILURES: Final = read_limit("fail_ratio", "< 1%")
+#: The faults of `--fault` are injected so long after the start, under a light load.
+FAULT_AT_S: Final = 2.0
+#: A growing backlog shows only in three whole seconds.
+MIN_HOLD_S: Final = 4
+
+
+class Wishes(NamedTuple):
+    """The options as typed."""
+
+    thresholds: Sequence[str]
+    faults: Sequence[str]
+    by: str | None
+    arrivals: str | None
+    max_rate: str | None
+    max_users: int
+    warm_up: str
+    hold: str
+
+
+@dataclass(frozen=True)
+class Goal:
+    limits: tuple[Limit, ...]
+    by_rate: bool = True
+    #: What the rate and the throughput count.
+    unit: str = REQUESTS
+    faults: tuple[FaultSpec, ...] = ()
+    arrivals: str | None = None
+    max_rate_per_s: float = MAX_RATE_PER_S
+    max_users: int = 5000
+    warm_up_s: float = 1.0
+    hold_s: float = MIN_HOLD_S
+    #: What the search leaves out of the plan.
+    notes: tuple[str, ...] = ()
+    #: The request names whose failures the plan tolerates.
+    tolerated: tuple[str, ...] = ()
+
+    @property
+    def outcome(self) -> str:
+        """What makes a request or a task count as throughput."""
+        return "started" if self.unit == TASKS else "succeeded"
+
+    @property
+    def latency_limits(self) -> list[Limit]:
+        return [one for one in self.limits if not one.metric.endswith("_ratio") and not _is_on_a_number(one)]
+
+    @property
+    def latency_limit(self) -> Limit | None:
+        """The tightest."""
+        return min(self.latency_limits, key=lambda one: one.value, default=None)
+
+    @property
+    def failure_limit(self) -> Limit:
+        """The limit on failed and unanswered requests together, of the names without a limit of their own."""
+        general = [one for one in self.limits if one.metric.endswith("_ratio") and one.operation is None]
+        return max(general, key=lambda one: one.value, default=DEFAULT_FAILURES)
+
+
+def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
+    """Errors: PlanError, TargetError."""
+    plan = base.plan
+    limits, notes = _limits(plan._limits, wishes.thresholds)
+    if plan.fault:
+        notes.append("the plan's own faults were left out; --fault gives the capacity under a fault")
+    if wishes.by not in (None, "rate", "users"):
+        raise PlanError(f"--by {wishes.by!r} must be rate or users")
+    if wishes.arrivals not in (None, "constant", "poisson"):
+        raise PlanError(f"--arrivals {wishes.arrivals!r} must be constant or poisson")
+    hold_s = parsed("--hold: ", parse_duration_s, wishes.hold)
+    if hold_s < MIN_HOLD_S:
+        raise PlanError(f"--hold must be at least {MIN_HOLD_S}s, or a growing backlog would go unnoticed")
+    goal = Goal(
+        limits,
+        faults=tuple(_fault(base, text) for text in wishes.faults),
+        arrivals=wishes.arrivals,
+        max_rate_per_s=parsed("--max-rate: ", _one_rate, wishes.max_rate) if wishes.max_rate else MAX_RATE_PER_S,
+        max_users=wishes.max_users,
+        warm_up_s=parsed("--warm-up: ", parse_duration_s, wishes.warm_up),
+        hold_s=max(hold_s, *(one.window_s or 0 for one in limits)),
+        notes=tuple(notes),
+        tolerated=tuple(
+            one.subject for one in map(parse_tolerance, plan.tolerate) if one.name == "failures" and one.subject
+        ),
+    )
+    script = base._resolved.checked_defines
+    if script.shapes:
+        raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
+    counts = {key_of(name): value for name, value in plan.load.locust_options.items()}.get("rate_counts", "auto")
+    if wishes.by == "users" and wishes.arrivals:
+        raise PlanError("--arrivals needs a search by rate; leave out --by users")
+    if wishes.by == "users" or not (script.follows_rate or wishes.by or wishes.arrivals or counts != "auto"):
+        return replace(goal, by_rate=False)
+    if counts == REQUESTS and not script.follows_rate:
+        raise PlanError(
+            "a search by requests per second needs swarmproof's user classes only; let the rate count tasks"
+        )
+    return replace(goal, unit=REQUESTS if script.follows_rate and counts != TASKS else TASKS)
+
+
+def _is_on_a_number(limit: Limit) -> bool:
+    """Whether the limit can only be meant for a metric that is not a time, such as `mean{tokens per second} > 20`."""
+    if limit.operation is None or limit.unit is not None or limit.metric.endswith(("rate", "_ratio")):
+        return False
+    return not limit._is_upper or limit.operation.startswith(METRIC_PREFIX)
+
+
+def _limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
+    typed = [read_limit(left, right) for left, right in _typed_limits(given)]
+    limits, notes = [], []
+    for limit in dict.fromkeys([*of_plan, *typed]):
+        is_number = _is_on_a_number(limit)
+        if limit.unit is None and limit.value >= 1 and not (is_number or limit.metric.endswith(("rate", "_ratio"))):
+            hint = f"; for a metric, write {{{METRIC_PREFIX}{limit.operation}}}" if limit.operation else ""
+            if limit in typed:
+                raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
+            notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
+        if not limit.needs_a_fault and limit.metric not in ("rate", MEMORY) and (limit._is_upper or is_number):
+            if why := why_merged(limit.operation):
+                raise PlanError(f"the threshold '{limit}' can never pass: {why}")
+            limits.append(limit)
+        elif limit in typed:
+            raise PlanError(
+                f"--threshold '{limit}' cannot limit the load; use an upper limit on latency or failures "
+                "without a phase, such as 'p99 < 200ms'"
+            )
+        else:
+            notes.append(f"the plan's threshold '{limit}' does not limit the load, and was left out")
+    if not limits:
+        raise PlanError("capacity needs a limit on latency or failures, such as --threshold 'p99 < 200ms'")
+    return tuple(limits), notes
+
+
+def _fault(base: BasePlan, text: str) -> FaultSpec:
+    advice = f'--fault {text!r}: here a fault lasts for the whole step, so give it no times, as in "kill follower"'
+    if "@" in text or "at" in text.lower().split():
+        raise PlanError(advice)
+    timed = f"{text} @{FAULT_AT_S:g}s"
+    override(base.plan.model_copy(update={"fault": []}), Overrides(faults=[timed]))
+    spec = parse_fault(timed)
+    if spec.every_s or spec.heal_after_s is not None or spec.is_conditional:
+        raise PlanError(advice)
+    fault = implementation(spec.kind, base.plan._services.resolve(spec).targets)
+    if fault.is_instant or not fault.has_one_outage:
+        raise PlanError(f"--fault {text!r}: {spec.kind} ends by itself, so it cannot last for a whole step")
+    return spec
+
+
+def _one_rate(text: str) -> float:
+    first, *others = parse_stages(text)
+    if others or first.duration_s is not None or not math.isclose(first.first_per_s, first.last_per_s):
+        raise ValueError(f"{text!r} must be one rate, such as 500/s")
+    return first.first_per_s

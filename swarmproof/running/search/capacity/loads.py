@@ -1,0 +1,73 @@
+"""Runs a plan at given loads, in requests or tasks per second or in users, and chooses how many users a rate needs."""
+
+import itertools
+import json
+from collections.abc import Sequence
+from importlib import resources
+from typing import Any, Final, NamedTuple
+
+from swarmproof.judge.observations.rules import OVERLOAD
+from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.records.measurements.offered import TASKS
+from swarmproof.report.numbers import count, some
+from swarmproof.running.plan.schema import Plan
+from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.series import Series
+from swarmproof.running.search.trial import Trial
+
+#: An open load begins this long after its users (START_LEAD_NS).
+ARRIVALS_LEAD_S: Final = 0.5
+#: The kernel's timestamps can halve a process's highest rate. Its own can only overstate a response time.
+KERNEL_TIMES_BELOW_PER_S: Final = 8000
+_SHAPE: Final = str(resources.files("swarmproof") / "locustfiles" / "_user_steps.py")
+
+
+class Stage(NamedTuple):
+    level: float
+    duration_s: int
+
+
+def run_stages(series: Series, goal: Goal, label: str, stages: Sequence[Stage], users: int) -> Trial:
+    """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
+    base = series.base
+    load: dict[str, Any] = {"users": users, "spawn_rate": None, "stage": None, "rate": None}
+    options = base.values["load"].get("options", {})
+    options = {name: value for name, value in options.items() if key_of(name) != "rate_counts"}
+    load |= {"rate_counts": TASKS if goal.unit == TASKS else None, "options": options or None}
+    if goal.by_rate:
+        rates = [*(f"{one.level:.12g} for {one.duration_s}s" for one in stages[:-1]), f"{stages[-1].level:.12g}"]
+        load |= {"rate": " then ".join(rates), **({"arrivals": goal.arrivals} if goal.arrivals else {})}
+        if (
+            max(one.level for one in stages) >= KERNEL_TIMES_BELOW_PER_S
+            and goal.unit != TASKS  # stock users do not have the option
+            and plan_option(base.plan, "receive_times") is None
+        ):
+            load["options"] = options | {"receive_times": "process"}
+    else:
+        load |= {"arrivals": None, "max_lateness": None}
+    if not goal.by_rate and len(stages) > 1:
+        ends_s = itertools.accumulate(one.duration_s for one in stages)
+        steps = [[int(one.level), end_s - 0.1] for one, end_s in zip(stages, ends_s, strict=True)]
+        load["env"] = base.values["load"].get("env", {}) | {"SWARMPROOF_USER_STEPS": json.dumps(steps)}
+        load["locustfile"] = f"{base.values['load']['locustfile']},{_SHAPE}"
+    values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
+    values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
+    values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD]))  # a collapse fails the step
+    if goal.faults:  # the light load before a fault is not meant to put writes at risk
+        values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
+    return series.run(label, values)
+
+
+def plan_option(plan: Plan, name: str) -> Any:
+    """Of `[load.options]`, in either spelling; None if it is not set."""
+    return {key_of(key): value for key, value in plan.load.options.items()}.get(name)
+
+
+def level_text(goal: Goal, level: float) -> str:
+    unit = " tasks" if goal.unit == TASKS else ""
+    return f"{per_second(level)}{unit}/s" if goal.by_rate else some(round(level), "user")
+
+
+def per_second(rate: float) -> str:
+    """At least three digits."""
+    return count(round(rate)) if rate >= 99.95 else f"{rate:.3g}"

@@ -1,0 +1,175 @@
+"""Whether a system kept up in some seconds of a run, and what it delivered.
+
+A growing backlog fails a step too. Otherwise the result would depend on the length of the step.
+"""
+
+import itertools
+import math
+import statistics
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final, NamedTuple
+
+from swarmproof.judge.checks.performance.limit_names import find_request
+from swarmproof.judge.checks.performance.limits import Limit, _why_inapplicable, measure
+from swarmproof.records.measurements.evidence import _TASK_US, _TASKS_ENDED, _TASKS_STARTED
+from swarmproof.records.measurements.histogram import Histogram, merge
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.records.measurements.offered import REQUESTS, TASKS
+from swarmproof.running.search.capacity.goal import DEFAULT_FAILURES, Goal
+
+#: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
+#: limit on latency nevertheless, so this growth fails it.
+BACKLOG_GROWTH: Final = 0.01
+#: Fewer samples of a request name show no trend.
+_TREND_SAMPLES: Final = 10
+#: Counts in whole seconds may differ from the offered rate by this share, and by two requests.
+_SHORTFALL: Final = 0.05
+BACKLOG: Final = "growing backlog"
+SHORTFALL: Final = "unanswered requests"
+
+
+class Breach(NamedTuple):
+    """`limit` names what was broken, such as `p99 < 200ms`; `text` has the measured value."""
+
+    limit: str
+    text: str
+
+
+@dataclass(frozen=True)
+class Window:
+    """The monotonic seconds [start, end) give the throughput. Latencies count until `until`, which may be later."""
+
+    store: LatencyStore
+    start: int
+    end: int
+    until: int
+
+    @cached_property
+    def _requests(self) -> list[str]:
+        """Connection attempts and the gaps between pushed messages are no requests."""
+        intervals = self.store.evidence.intervals
+        return [
+            name
+            for name in self.store.operations()
+            if not self.store.evidence.is_connection_attempt(name) and name not in intervals
+        ]
+
+    @cached_property
+    def names(self) -> list[str]:
+        """The names that give throughput and latency: not those that are never timed, unless none is."""
+        return [name for name in self._requests if self.store._timed(name).total] or self._requests
+
+    def _successes(self, names: Sequence[str], start: int, end: int) -> int:
+        """Count the timed successes, or all of them if these names are never timed."""
+        if any(self.store._timed(name).total for name in names):
+            return sum(self.store._responses(name, start, end) for name in names)
+        return sum(self.store.outcomes(name, start, end)[0] for name in names)
+
+    def successes(self) -> list[int]:
+        """For each second."""
+        return [self._successes(self.names, at, at + 1) for at in range(self.start, self.end)]
+
+    def _activity(self, key: str) -> list[int]:
+        return [self.store.evidence.activity[key][at] for at in range(self.start, self.end)]
+
+    def task_s(self) -> float:
+        """The mean duration of the tasks that ended; 0 unless the rate counts tasks."""
+        return sum(self._activity(_TASK_US)) / 1e6 / max(1, sum(self._activity(_TASKS_ENDED)))
+
+    def throughput(self, unit: str = REQUESTS) -> tuple[float, float]:
+        """Successful requests or started tasks per second, and the standard error of that."""
+        counts = (self._activity(_TASKS_STARTED) if unit == TASKS else self.successes()) or [0]
+        return statistics.fmean(counts), statistics.stdev(counts) / len(counts) ** 0.5 if len(counts) > 1 else 0.0
+
+    def fail_ratio(self) -> float:
+        """Of failed and unanswered requests. Those that the end of the run cut off count only as slow."""
+        ok, failed, unknown = self._counts(self._requests)
+        return (failed + unknown) / (ok + failed + unknown) if failed + unknown else 0.0
+
+    def _counts(self, names: Sequence[str]) -> tuple[int, int, int]:
+        """How many requests succeeded, failed and went unanswered. Of events with a time of 0, only failures count."""
+        rows = [self.store.outcomes(name, self.start, self.end) for name in names]
+        return self._successes(names, self.start, self.end), sum(row[1] for row in rows), sum(row[2] for row in rows)
+
+    def times(self, kind: str = RESPONSE) -> Histogram:
+        return merge([self.store.histogram(name, kind, self.start, self.until) for name in self.names])
+
+    def mean_s(self, kind: str = SERVICE) -> float:
+        times = self.times(kind)
+        return times.sum_us / times.total / 1e6 if times.total else 0.0
+
+    def measure(self, limit: Limit) -> float | None:
+        return measure(self.store, limit, [(self.start, self.until)], self.store.span())
+
+    def breaches(self, goal: Goal, offered_per_s: float | None, *, needs_samples: bool = True) -> Iterator[Breach]:
+        """The thresholds first, then the signs of overload that they may not show yet.
+
+        `needs_samples`: a threshold is broken if there is nothing to measure for it.
+        """
+        for limit in goal.limits:
+            if (value := self.measure(limit)) is None and needs_samples:
+                why = _why_inapplicable(self.store, limit) or "no such request ended, and no such metric has a value"
+                yield Breach(name_of(limit), f"{limit.left} was not measured: {why}")
+            elif value is not None and not limit.holds(value):
+                yield Breach(name_of(limit), limit.show(value, self.store))
+        own: dict[str, list[Limit]] = {}
+        for limit in goal.limits:
+            if limit.operation and limit.metric.endswith("_ratio"):
+                own.setdefault(find_request(self.store, limit.operation) or "", []).append(limit)
+        apart = [name for name in self._requests if name in own or name in goal.tolerated]
+        general = [one for one in goal.limits if one.operation is None and one.metric.endswith("_ratio")]
+        others = [name for name in self._requests if name not in apart]
+        yield from self._failures(others, general, "the other requests" if apart else "the requests")
+        for name in own.keys() & apart:
+            yield from self._failures([name], own[name], name)
+        throughput = self.throughput()[0]
+        if offered_per_s is not None and (growth := self.growth()):
+            yield Breach(BACKLOG, f"a backlog grows: response times rise by {growth * 1000:.0f} ms each second")
+        expected = (offered_per_s or 0) * (1 - _SHORTFALL) * (self.end - self.start)
+        if goal.unit == REQUESTS:  # those that may fail are no throughput
+            expected -= (offered_per_s or 0) * goal.failure_limit.value * (self.end - self.start)
+            expected -= sum(self._counts(apart)[1:])
+        spread = 2 + (3 * math.sqrt(max(0.0, expected)) if goal.arrivals == "poisson" else 0)
+        delivered = self.throughput(goal.unit)[0]
+        if not throughput:
+            yield Breach(SHORTFALL, "only 0 requests a second succeeded")
+        elif delivered * (self.end - self.start) < expected - spread:
+            yield Breach(SHORTFALL, f"only {delivered:.4g} {goal.unit} a second {goal.outcome}")
+
+    def _failures(self, names: Sequence[str], limits: Sequence[Limit], what: str) -> Iterator[Breach]:
+        """Check failed and unanswered requests together against the loosest of `limits`, or the default."""
+        ok, failed, unknown = self._counts(names)
+        total = ok + failed + unknown or 1
+        loosest = max(limits, key=lambda one: one.value, default=DEFAULT_FAILURES)
+        if not loosest.holds(ratio := (failed + unknown) / total):
+            yield Breach(name_of(loosest), f"{ratio:.1%} of {what} failed or were not answered")
+        elif all(one.metric != "fail_ratio" for one in limits) and not DEFAULT_FAILURES.holds(failed / total):
+            yield Breach(name_of(DEFAULT_FAILURES), f"{failed / total:.1%} of {what} failed")
+
+    def growth(self) -> float:
+        """By how many seconds per second the median of some request name rises steadily; 0 if none does."""
+        length = (self.end - self.start) // 3
+        if not length:
+            return 0.0
+        starts = (self.start, (self.start + self.end - length) // 2, self.end - length)
+        thirds = ([self.store.histogram(name, RESPONSE, at, at + length) for at in starts] for name in self.names)
+        return max((_growth(parts, starts[-1] - starts[0]) for parts in thirds), default=0.0)
+
+
+def _growth(thirds: list[Histogram], apart_s: int) -> float:
+    if min(part.total for part in thirds) < _TREND_SAMPLES:
+        return 0.0
+    quartiles = [[time_us / 1e6 for time_us in part.percentiles_us((25, 50, 75))] for part in thirds]
+    medians = [median for _, median, _ in quartiles]
+    rise = medians[-1] - medians[0]
+    # A median's standard error is about the interquartile range over the root of the count.
+    errors = [(high - low) / math.sqrt(part.total) for (low, _, high), part in zip(quartiles, thirds, strict=True)]
+    is_steady = all(later - earlier > rise / 5 for earlier, later in itertools.pairwise(medians))
+    is_real = rise > max(BACKLOG_GROWTH * apart_s, 3 * math.hypot(errors[0], errors[-1]))
+    return rise / apart_s if is_steady and is_real else 0.0
+
+
+def name_of(limit: Limit) -> str:
+    return f"{limit.left} {limit.right.removesuffix('abort').strip()}"

@@ -1,0 +1,204 @@
+"""The order of the runs: one without faults, each fault alone, combinations, then other timings until time is up."""
+
+import math
+import random
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.fault import _ENDED_EARLY
+from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
+from swarmproof.running.search.explore.experiments import Experiment, combinations_of, further_rounds
+from swarmproof.running.search.explore.timing import LEAD_S, Timing, recovered_only_after
+from swarmproof.running.search.series import Series
+from swarmproof.running.search.trial import Trial
+from swarmproof.running.search.variants import BasePlan
+
+BASELINE_S: Final = 3 + LEAD_S
+#: The duration of a fault in each further round, relative to the first. Later rounds draw it from this range.
+SCALES: Final = (0.55, 2.0, 0.3)
+MAX_DELAY_S: Final = 2.0
+
+
+@dataclass(frozen=True)
+class Scope:
+    all_faults: bool = False
+    #: Names of services and kinds of fault; empty for all.
+    services: Sequence[str] = ()
+    kinds: Sequence[str] = ()
+    max_runs: int | None = None
+    fail_fast: bool = False
+
+
+class _Done(Exception):
+    pass
+
+
+def check_scope(base: BasePlan, scope: Scope) -> None:
+    """Errors: PlanError if there is nothing to explore."""
+    names = [table.name or table.kind for table in services_of(base.plan)]
+    if not names:
+        raise PlanError(
+            "explore injects faults only into what it starts, and this plan starts nothing; add a [[target]], as "
+            "`swarmproof new plan` does"
+        )
+    if unknown := [name for name in scope.services if name not in names]:
+        raise PlanError(f"--service: there is no {unknown[0]!r} in the plan; there are: {', '.join(names)}")
+    if scope.kinds:
+        for kind in scope.kinds:
+            CATALOGUE.get(kind)  # a broken plugin raises its error
+        nodes = {node for table in base.plan.target for node in table.names_among(base.plan.target)}
+        found = _in_scope(candidates_of(base.plan, nodes, all_faults=scope.all_faults), scope)
+        usable = {one.spec.kind for one in found if not one.excluded}
+        for kind in (kind for kind in scope.kinds if kind not in usable):
+            why = next((one.excluded for one in found if one.spec.kind == kind), "it applies to none of these services")
+            raise PlanError(f"--kind {kind}: {why}")
+
+
+def _in_scope(candidates: Sequence[Candidate], scope: Scope) -> list[Candidate]:
+    return [
+        one
+        for one in candidates
+        if one.service in (scope.services or [one.service]) and one.spec.kind in (scope.kinds or [one.spec.kind])
+    ]
+
+
+class Explorer:
+    def __init__(self, series: Series, scope: Scope) -> None:
+        self._series, self._base, self._scope = series, series.base, scope
+        self._rng = random.Random(f"{self._base.plan.seed}/explore")
+        self._timing = Timing(self._base.ramp_up_s, 0, self._base.recovery_within_s)
+        self.baseline = Experiment(())
+        self._plan_experiments(set())
+
+    @property
+    def is_baseline_sound(self) -> bool:
+        return bool(self.baseline.trials) and self.baseline.trials[-1].exit_code in (EXIT_VALID, EXIT_THRESHOLD)
+
+    def search(self) -> None:
+        """Errors: OutOfTime, HarnessError."""
+        if self._scope.max_runs:
+            self._series.remaining_s = self._remaining_s
+        try:
+            self._run_baseline()
+            if not self.is_baseline_sound:
+                return
+            for experiment in self.singles:
+                self._try(experiment)
+            for experiment in self.combinations:
+                if not self.is_explained(experiment):
+                    self._try(experiment)
+            self._try_other_timings()
+        except _Done:
+            return
+
+    def is_explained(self, combination: Experiment) -> bool:
+        """Whether one of its faults is invalid alone, so that the run would show nothing new."""
+        return any(one.is_invalid and one.faults[0] in combination.faults for one in self.singles)
+
+    def _plan_experiments(self, parents: set[str]) -> None:
+        plan = self._base.plan
+        found = candidates_of(plan, parents, all_faults=self._scope.all_faults)
+        chosen = _in_scope(found, self._scope)
+        self.unselected = [one for one in found if one not in chosen]
+        self.excluded = [one for one in chosen if one.excluded]
+        self.singles = [Experiment((one,)) for one in chosen if not one.excluded]
+        self.combinations = [
+            experiment
+            for experiment in combinations_of([one.faults[0] for one in self.singles])
+            if not why_impossible(plan, [fault.spec for fault in experiment.faults])
+        ]
+
+    def _run_baseline(self) -> None:
+        run_time_s = math.ceil(self._base.ramp_up_s + BASELINE_S)
+        trial = self._run(self.baseline, [], run_time_s)
+        if trial.exit_code == EXIT_UNKNOWN:  # users with long think times may have done too little
+            self._run(self.baseline, [], 3 * run_time_s)
+            crashes = {"faults", "services", "user code"} & set(trial.checks_with("unknown"))
+            if not crashes:  # a crash is not a matter of time
+                self.baseline.repeated.add(trial.number)
+        result = self.baseline.trials[-1].result
+        if result is not None and self.is_baseline_sound:
+            load = self._base.plan.load
+            cycle_s = 0.0 if load.schedule() or not result.total.rate else load.users / result.total.rate
+            self._timing = Timing(self._base.ramp_up_s, cycle_s, self._base.recovery_within_s)
+            self._timing.learn_starts(self.baseline.trials[-1])
+            self._plan_experiments({name for name, used in result.services.items() if used.peak_processes > 1})
+
+    def _try_other_timings(self) -> None:
+        tried = [one for one in (*self.singles, *self.combinations) if one.trials]
+        for experiment, number in further_rounds(tried):
+            low, high = math.log(min(SCALES)), math.log(max(SCALES))
+            scale = SCALES[number - 1] if number <= len(SCALES) else math.exp(self._rng.uniform(low, high))
+            self._attempt(experiment, scale, self._rng.uniform(0, MAX_DELAY_S))
+
+    def _try(self, experiment: Experiment) -> None:
+        """With the usual timing, and again for as long as the fault was too short to cause a failover."""
+        while True:
+            trial, specs = self._attempt(experiment)
+            fault, hold_s = experiment.faults[0], specs[0].heal_after_s
+            is_too_short = len(specs) == 1 and self._timing.learn_failover(fault, hold_s, trial)
+            if experiment.is_invalid or not is_too_short:
+                return
+
+    def _attempt(
+        self, experiment: Experiment, scale: float = 1.0, delay_s: float = 0.0
+    ) -> tuple[Trial, list[FaultSpec]]:
+        specs, run_time_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s)
+        trial = self._run(experiment, specs, run_time_s)
+        if len(specs) == 1 and (specs[0].kind == "kill" or experiment.faults[0].ends_by_restart):
+            self._timing.learn_restart(experiment.faults[0], specs[0].heal_after_s or 0.0, trial)
+        specs, longer_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s, long=True)
+        if _ended_too_early(trial) and longer_s > run_time_s:
+            short, trial = trial, self._run(experiment, specs, longer_s, trial.seed)
+            if "liveness" not in short.checks_with("unknown"):
+                experiment.repeated.add(short.number)
+            elif recovered_only_after(trial, run_time_s):
+                experiment.repeated.add(short.number)
+                self._timing.note_slow_recovery(experiment)
+        return trial, specs
+
+    def _run(
+        self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int, seed: int | None = None
+    ) -> Trial:
+        series, scope = self._series, self._scope
+        has_found = scope.fail_fast and any(trial.exit_code == EXIT_INVALID for trial in series.trials)
+        if has_found or len(series.trials) == scope.max_runs:
+            raise _Done
+        label = _label(experiment, specs)
+        seed = self._base.plan.seed + len(series.trials) if seed is None else seed
+        values = self._base.variant(f"{self._base.name}: {label}", specs, run_time_s)
+        trial = series.run(label, values, seed, may_not_start=bool(specs))
+        series.say_verdict(trial)
+        experiment.trials.append(trial)
+        return trial
+
+    def _remaining_s(self) -> float:
+        trials = self._series.trials
+        each_s = self._series.elapsed_s / len(trials) if trials else self._series.cost_s(2 * BASELINE_S)
+        return ((self._scope.max_runs or 0) - len(trials)) * each_s
+
+
+def _label(experiment: Experiment, specs: Sequence[FaultSpec]) -> str:
+    parts = [spec.what + (f" for {spec.heal_after_s:g} s" if spec.heal_after_s else "") for spec in specs]
+    return f", {experiment.order.value} ".join(parts) or "no fault"
+
+
+def _ended_too_early(trial: Trial) -> bool:
+    """Whether it is unknown only because the load ended before a fault's turn or before recovery."""
+    unknown = set(trial.checks_with("unknown"))
+    if trial.result is None or trial.exit_code != EXIT_UNKNOWN or not unknown <= {"liveness", "faults", "services"}:
+        return False
+    if "services" in unknown and not trial.result.checks["services"].evidence["ended_before_deadline"]:
+        return False
+    if "faults" not in unknown:
+        return True
+    evidence = trial.result.checks["faults"].evidence
+    return any(
+        not one["chosen"] or one["kind"].startswith("rolling") or one.get("error", "").startswith(_ENDED_EARLY)
+        for one in evidence["faults"]
+    )

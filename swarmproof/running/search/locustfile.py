@@ -1,0 +1,10 @@
+"""Keeps the values of a locustfile's secret options out of a search's output."""
+
+from swarmproof.running.launcher.scenarios import is_built_in
+from swarmproof.running.search.variants import BasePlan
+
+
+def remember_secret_options(base: BasePlan) -> None:
+    """Only the locustfile's parser knows which of the plan's options have `is_secret=True`. Raises TargetError."""
+    if base.plan.load.options and not is_built_in(base._resolved.scenario):
+        _ = base._resolved.checked_defines

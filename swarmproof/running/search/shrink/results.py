@@ -1,0 +1,200 @@
+"""`swarmproof shrink`: runs the cases, and writes the short plan with its hit rate."""
+
+import math
+import os
+import shlex
+import statistics
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.redaction import redact, redact_data
+from swarmproof.records.run_directory import write_atomically
+from swarmproof.report.text.terminal import printable
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.redacted import format_without_secrets
+from swarmproof.running.search.harness_errors import HarnessError
+from swarmproof.running.search.intervals import confidence_interval, share_text
+from swarmproof.running.search.series import Series, Settings
+from swarmproof.running.search.shrink.cases import TAIL_S, Case, Reductions
+from swarmproof.running.search.shrink.finding import Finding, read_finding
+from swarmproof.running.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
+from swarmproof.running.search.summary import NOT_CHECKED, Row, Summary, reasons_of, shown_path
+from swarmproof.running.search.trial import Trial
+from swarmproof.running.search.variants import Values
+from swarmproof.running.search.violations import LIVENESS
+from swarmproof.targets.runtime.errors import TargetError
+
+SHORT_PLAN: Final = "shrunk.toml"
+#: About so many runs pass until the measurement begins.
+_SEARCH_RUNS: Final = 14
+_NOT_MEASURED: Final = "hit rate not measured"
+
+
+def shrink_run(
+    run: Path, plan_file: Path | None, write: Path | None, settings: Settings, *, private_logs: bool = False
+) -> int:
+    """Returns the exit code. Errors: PlanError, RunDirectoryError, TargetError."""
+    if write is not None and os.path.lexists(write):
+        raise PlanError(f"--write {write} exists already; name a new file")
+    if write is not None and not os.access(write.parent, os.W_OK):
+        raise PlanError(f"--write {write} cannot be written; name a file in an existing folder")
+    finding = read_finding(run, plan_file)
+    if private_logs:
+        base = finding.base
+        finding = replace(finding, base=replace(base, values=base.values | {"private_logs": True}))
+    shrinking = _Shrinking(finding, Series("shrink", finding.base, settings), write)
+    return shrinking.conduct()
+
+
+class _Shrinking:
+    def __init__(self, finding: Finding, series: Series, write: Path | None) -> None:
+        self._finding, self._series, self._write = finding, series, write
+        self._trials: dict[Case, list[Trial]] = defaultdict(list)
+        base = finding.base
+        load = base.plan.load
+        self._original = Case(finding.faults, load.users, math.ceil(min(finding.run_time_s, load.run_time or math.inf)))
+        # Failure to recover shows only after the deadline, which counts from the end of a restart.
+        tail_s = TAIL_S + finding.recovery_s + (base.recovery_within_s if finding.kind == LIVENESS else 0)
+        suspect = None if finding.suspect is None else finding.faults[finding.suspect]
+        reductions = Reductions(tail_s, load.spawn_rate)
+        self._shrinker = Shrinker(self._original, suspect, reductions, self._fails, self._affordable)
+        series.remaining_s = self._remaining_s
+
+    def conduct(self) -> int:
+        self._series.say(f"{self._finding.kind}, found with {self._original}")
+        return self._series.conduct(self._shrinker.search, self._summary, self._original.faults)
+
+    def _fails(self, case: Case) -> bool:
+        series = self._series
+        try:
+            trial = series.run(str(case), self._values(case), series.base.plan.seed + len(series.trials))
+        except HarnessError as error:
+            if error.trial.result is None and len(series.trials) == 1:  # the plan does not start any more
+                raise TargetError(error.trial.error) from None
+            raise
+        self._trials[case].append(trial)
+        is_hit = self._is_hit(trial)
+        series.say("     reproduced" if is_hit else f"     not reproduced ({trial.headline})")
+        return is_hit
+
+    def _is_hit(self, trial: Trial) -> bool:
+        return self._finding.kind in trial.violations
+
+    def _affordable(self, case: Case) -> float:
+        return self._series.left_s / self._series.cost_s(case.run_time_s)
+
+    def _remaining_s(self) -> float:
+        shrinker = self._shrinker
+        case, tally = next(reversed(shrinker.measured.items()), (shrinker.adopted[-1], Tally()))
+        searching = 0 if shrinker.measured else max(0, _SEARCH_RUNS - len(self._series.trials))
+        return (searching + max(1, MEASURED_RUNS - tally.runs)) * self._series.cost_s(case.run_time_s)
+
+    def _values(self, case: Case) -> Values:
+        base = self._finding.base
+        values = base.variant(f"{base.name}, shrunk", case.faults, case.run_time_s, users=case.users)
+        values.pop("thresholds", None)  # they decide no violation, and one with `abort` would end a run early
+        return values
+
+    def _summary(self) -> Summary:
+        shrinker, kind = self._shrinker, self._finding.kind
+        is_complete = self._series.ending == "finished"
+        failed = [case for case, trials in self._trials.items() if any(map(self._is_hit, trials))]
+        # A case is adopted only after two failures, and may then pass when it is measured.
+        best = (
+            shrinker.best if shrinker.best in failed else min(failed, key=lambda one: one.size, default=shrinker.best)
+        )
+        tally = shrinker.measured.get(best, Tally())
+        is_refuted = not failed and is_complete and not shrinker.lacked_time
+        rate = f"{tally.hits} of {tally.runs} runs, {best.run_time_s} s each"
+        files, problems = ([], []) if is_refuted else self._write_plans(best, rate if tally.runs else _NOT_MEASURED)
+        if is_refuted:
+            headline, lead = "NOT REPRODUCED", f"no shorter plan gave this violation ({kind})"
+        elif not failed:
+            headline, lead = "INCOMPLETE", f"stopped before a shorter plan gave this violation ({kind})"
+        elif not tally.runs:
+            headline = "NOT MEASURED" if is_complete else "INCOMPLETE"
+            lead = f"{best} gave this violation ({kind}), but its hit rate is unknown"
+        elif not is_complete and not tally.hits:
+            headline, lead = "INCOMPLETE", f"{best} gave this violation ({kind}), and then failed in {rate}"
+        else:
+            headline, lead = f"fails in {rate}", f"{best} give this violation ({kind})"
+            if not is_complete:
+                headline, lead = "INCOMPLETE", f"{lead}; so far it {headline}"
+            elif tally.runs - tally.hits > MEASURED_RUNS - WANTED_HITS:
+                lead += f"; no plan failed in {WANTED_HITS} of {MEASURED_RUNS} runs"
+            elif tally.runs < MEASURED_RUNS:
+                lead += f"; only {tally.runs} of {MEASURED_RUNS} runs were made"
+        others = [trial for trial in self._series.trials if trial.counts and not self._is_hit(trial)]
+        return Summary(
+            f"Shrink: {self._finding.base.plan.title or self._finding.base.name}",
+            headline,
+            lead,
+            EXIT_HARNESS if problems else EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
+            facts=[
+                ("before", str(self._original)),
+                *(self._facts(best, tally, files[-1]) if files else ()),
+                *(("error", problem) for problem in problems),
+            ],
+            columns=("plan", "faults", "failed in the search", "failed when measured"),
+            rows=[self._row(case, trials) for case, trials in self._trials.items()],
+            lists=[("Runs with another outcome", reasons_of(others)[1])],
+            data={
+                "violation": kind,
+                "plan_file": str(files[-1]) if files else None,
+                "reliable": shrinker.is_reliable,
+                "hits": tally.hits,
+                "measured_runs": tally.runs,
+                "hit_rate_interval": confidence_interval(tally.hits, tally.runs),
+                "before": _case_json(self._original),
+                "after": None if is_refuted else _case_json(best),
+            },
+        )
+
+    def _facts(self, best: Case, tally: Tally, file: Path) -> Iterator[tuple[str, str]]:
+        yield from (("fault", fault.describe()) for fault in best.faults)
+        if tally.runs:
+            each_s = statistics.median(trial.wall_s for trial in self._trials[best])
+            yield "hit rate", f"{share_text(tally.hits, tally.runs)}; {each_s:.0f} s a run with start and checks"
+        if self._shrinker.lacked_time:
+            yield "note", "there was no time to try all smaller plans; give more with --for"
+        launch = self._finding.base.launch
+        words = shlex.join([*launch["classes"], *launch["passed"]])
+        yield "next", f"swarmproof run {shown_path(file)} --repeat {MEASURED_RUNS} {words}".rstrip()
+        if redact_data(self._values(best)) != self._values(best):
+            yield "note", "secrets are written as *** in the plan; to run it without the original, use {env.NAME}"
+
+    def _row(self, case: Case, trials: list[Trial]) -> Row:
+        hits = list(filter(self._is_hit, trials))
+        faults = [fault.describe() for fault in case.faults]
+        shown = "; ".join(faults[:2]) + ("; ..." if len(faults) > 2 else "")
+        tallies = (self._shrinker.screened.get(case), self._shrinker.measured.get(case))
+        rates = [f"{one.hits} of {one.runs}" if one and one.runs else NOT_CHECKED for one in tallies]
+        return Row([str(case), shown or "none", *rates], (hits or trials)[0], "invalid" if hits else "valid")
+
+    def _write_plans(self, case: Case, rate: str) -> tuple[list[Path], list[str]]:
+        """In the series' folder as it goes, and to --write at the end. Returns the files written, and the errors."""
+        base = self._finding.base
+        seed = next((trial.seed for trial in self._trials.get(case, ()) if self._is_hit(trial)), base.plan.seed)
+        wanted = [self._write.absolute()] if self._write is not None and self._series.ending != "running" else []
+        files, problems = [], []
+        for file in (self._series.folder / SHORT_PLAN, *wanted):
+            values = self._values(case) | {"seed": seed}
+            if file in wanted and "folder" in values:  # relative, so that it can be committed
+                values["folder"] = os.path.relpath(values["folder"], file.parent.resolve())
+            top = {key: values.pop(key) for key in ("title", "seed") if key in values}
+            values = top | {key: one for key, one in values.items() if (key, one) != ("folder", ".")}
+            text = format_without_secrets(values, base.file, file.parent if file in wanted else None)
+            try:
+                write_atomically(file, f"# {printable(redact(self._finding.kind))}: {rate}\n{text}")
+                files.append(file)
+            except OSError as error:
+                problems.append(f"cannot write {file}: {error.strerror or error}")
+        return files, problems
+
+
+def _case_json(case: Case) -> dict[str, Any]:
+    return {"faults": [fault.describe() for fault in case.faults], "users": case.users, "run_time_s": case.run_time_s}

@@ -1,0 +1,145 @@
+"""Variants of a plan. They are made from the plan as written, so `{env.NAME}` stays a reference.
+
+They reach the child process without a file, so no secret is stored.
+"""
+
+import copy
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.judge.checks.performance.limits import _as_written, _table
+from swarmproof.judge.outages.impact import RECOVERY_BOUND_S
+from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.running.api.execution import _OpenedPlan, for_host, open_plan, plan_file
+from swarmproof.running.api.options import as_json
+from swarmproof.running.plan.networks import is_all_in_namespaces
+from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.running.plan.redacted import read_values
+from swarmproof.running.plan.schema import Plan
+from swarmproof.running.resolved import ResolvedPlan
+
+Values = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class BasePlan:
+    """The plan that a search varies, with the command line's overrides.
+
+    `values` are its tables as written, `plan` is their validated form, and `launch` has fields of Launch.
+    """
+
+    name: str
+    values: Values
+    plan: Plan
+    file: Path | None = None
+    launch: Mapping[str, Any] = field(default_factory=dict)
+
+    @classmethod
+    def open(
+        cls,
+        source: str,
+        overrides: Overrides,
+        launch: Mapping[str, Any] | None = None,
+        opened: _OpenedPlan | None = None,
+    ) -> "BasePlan":
+        """Open any plan that `swarmproof run` takes, unless it is `opened`, and apply overrides. Raises PlanError."""
+        name, written, text, folder = for_host(source, opened or open_plan(source), overrides.host)
+        plan = override(written, overrides)
+        file = plan_file(source)
+        values = with_changes(read_values(text, source, file and file.parent), dump(written), dump(plan))
+        if folder is not None:
+            values["folder"] = str(folder.resolve())
+        return cls(name, values, plan, file, launch or {}).with_its_network()
+
+    def with_its_network(self) -> "BasePlan":
+        """Keep the namespaces that the plan's faults cause in all variants: the nodes may share a fixed port."""
+        if not is_all_in_namespaces(self.plan):
+            return self
+        change = {"network": "namespaces"}
+        return replace(self, values=self.values | change, plan=self.plan.model_copy(update=change))
+
+    @property
+    def folder(self) -> Path | None:
+        return Path(self.values["folder"]) if "folder" in self.values else None
+
+    @cached_property
+    def _resolved(self) -> ResolvedPlan:
+        return ResolvedPlan(self.plan, self.folder, Launch(**self.launch))
+
+    @property
+    def ramp_up_s(self) -> float:
+        load = self.plan.load
+        return max(0.0, load.users / load.spawn_rate - 1) if load.spawn_rate else 0.0
+
+    @property
+    def recovery_within_s(self) -> float:
+        given = self.plan.evidence.get("recovery_within_s")
+        return RECOVERY_BOUND_S if given is None or isinstance(given, str | bool) else given
+
+    def variant(self, title: str, faults: Sequence[FaultSpec], run_time_s: int, **load: Any) -> Values:
+        """The plan's values with other faults, another run time and changes to `[load]`, where None removes a key.
+
+        Without faults, thresholds that need one are left out.
+        """
+        values = copy.deepcopy(self.values)
+        values["load"] |= {"run_time": f"{run_time_s}s", **load}
+        kept = [(one.left, one.right) for one in self.plan._limits if faults or not one.needs_a_fault]
+        thresholds = _as_written(_table(kept))
+        values |= {"title": title, "fault": list(map(self._table_of, faults)) or None, "thresholds": thresholds or None}
+        without_none: Values = as_json(values, "plan")
+        return without_none
+
+    def _table_of(self, spec: FaultSpec) -> Values:
+        """A deploy of the plan keeps its options as they were written, with their tables and `{env.NAME}`."""
+        table = table_of(spec)
+        for own, written in zip(self.plan.faults(), self.values.get("fault", ()), strict=False):
+            if spec._version and own.options == spec.options:
+                return table | {name: written[name] for name, _ in spec.options}
+        return table
+
+
+def dump(plan: Plan) -> Values:
+    """The plan in the form of run.json, except that `claims` is None unless the plan states it."""
+    return plan.model_dump(by_alias=True, mode="json") | {"claims": plan.stated_claims}
+
+
+def with_changes(values: Mapping[str, Any], before: Mapping[str, Any], after: Mapping[str, Any]) -> Values:
+    """`values` with whatever differs between two dumps of their plan, except for targets and faults."""
+    changed = copy.deepcopy(dict(values))
+    for key, value in after.items():
+        if key in ("target", "fault", "folder") or value == before.get(key):
+            continue
+        if key == "thresholds" and "load" in after and isinstance(value, dict):
+            changed[key] = _as_written(value)
+        elif isinstance(value, dict):
+            changed[key] = with_changes(changed.get(key, {}), before.get(key) or {}, value)
+        else:
+            changed[key] = value
+    without_none: Values = as_json(changed, "plan")
+    return without_none
+
+
+def table_of(spec: FaultSpec) -> Values:
+    """The [[fault]] table of one injection."""
+    heal = "restart_after" if CATALOGUE[spec.kind].heal_word == "restart" else "for"
+    table = {
+        "kind": spec.kind,
+        "target": spec.target,
+        "toxics": list(spec.toxics) or None,
+        "links": spec.links,
+        **dict(spec.options),
+        "at": _seconds(spec.at_s),
+        "after_operations": spec.after_operations,
+        "in_flight": spec.in_flight,
+        heal: _seconds(spec.heal_after_s),
+    }
+    return {key: value for key, value in table.items() if value is not None}
+
+
+def _seconds(seconds: float | None) -> str | None:
+    return None if seconds is None else f"{round(seconds, 3):g}s"

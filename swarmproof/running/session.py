@@ -1,0 +1,331 @@
+"""One test: follows Locust while it runs, injects the faults on schedule, runs the final reads and concludes."""
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, nullcontext
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from swarmproof.faults.scheduling.schedule import ScheduledFault
+from swarmproof.records.exports import missing_exports_warning, write_exports
+from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.progress import ProgressReader
+from swarmproof.records.run.run_info import (
+    Action,
+    FinalRead,
+    LocustSettings,
+    Origin,
+    RunInfo,
+    update_run_info,
+    write_run_info,
+)
+from swarmproof.records.run.service_kinds import FAILED_HARNESS
+from swarmproof.records.run.traffic import TRAFFIC_JSON
+from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.step_progress import publishing
+from swarmproof.report.contents import Contents
+from swarmproof.report.text.printer import Printer
+from swarmproof.running.launcher.locust_process import LocustFleet
+from swarmproof.running.launcher.scenarios import is_built_in
+from swarmproof.running.live import LiveProgress
+from swarmproof.running.load import describe_load
+from swarmproof.running.preloading import preload_conclusion
+from swarmproof.running.reads.read_back import print_cleanup, print_preflight
+from swarmproof.running.reads.read_phase import ReadPhase
+from swarmproof.running.recovery_wait import finish_failover
+from swarmproof.running.request import HarnessFailed, LoadRefused, RunRequest
+from swarmproof.running.run_facts import _limits, _targets_at_end, facts_at_start, origin_of
+from swarmproof.running.supervisor import Supervisor
+from swarmproof.running.watch.leadership import LeadershipLog
+from swarmproof.running.watch.traffic_watch import watch_if_needed
+from swarmproof.targets.disks import lost_disks
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
+
+if TYPE_CHECKING:
+    from swarmproof.running.launcher.pods.job import WorkerJob
+
+LOOK_AGAIN_S = 0.1
+# Locust imports, its workers connect and the first second passes before there is a line of progress.
+FIRST_PROGRESS_WITHIN_S = 90.0
+# The script's listeners report no progress. After the run time they get this long, plus this share of the run time.
+OVERTIME_S = 60.0
+OVERTIME_SHARE = 0.05
+
+
+class Session:
+    """One test on started targets. Call `load`, `settle`, `conclude` and `export` in this order."""
+
+    def __init__(
+        self,
+        request: RunRequest,
+        supervisor: Supervisor,
+        schedule: Sequence[ScheduledFault],
+        scenario: Path,
+        printer: Printer,
+        *,
+        pods: "WorkerJob | None" = None,
+    ) -> None:
+        self._pods = pods
+        self._request = request
+        self._plan = request.plan
+        self._supervisor = supervisor
+        self._schedule = schedule
+        self._printer = printer
+        self._create_run_json(supervisor.run)
+        load = replace(describe_load(request, scenario, supervisor.targets), pods=pods)
+        self._fleet = LocustFleet(supervisor.run, load, supervisor.guard, printer.say)
+        self._open(supervisor.run)
+        self._has_seen_ctrl_c = False
+        self._watching = ExitStack()  # the traffic, from `load` to the end of `settle`
+        may_stray = not is_built_in(scenario) or self._plan.load.host is not None
+        self._traffic = watch_if_needed(supervisor, self._fleet.processes, may_stray=may_stray)
+
+    def _create_run_json(self, run: RunDirectory) -> None:
+        request = self._request
+        facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
+        origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
+        info = RunInfo.from_json(facts) | RunInfo(origin=origin)
+        self._targets_at_start = info.targets
+        write_run_info(run, info)
+
+    def _open(self, run: RunDirectory) -> None:
+        """Set up the state of one test."""
+        self._run = run
+        self._reader = ProgressReader(run)
+        self._leadership = LeadershipLog(run, self._supervisor.clusters)
+        self._read_phase = ReadPhase(run, self._supervisor, self._fleet, self._request.launch.stop_timeout_s)
+        self._problems: list[str] = []
+        self._interrupted = self._is_exported = False
+        self.contents = Contents(run)
+
+    def load(self) -> None:
+        """Run the load to its end, with the faults on schedule. Locust then waits for the final reads."""
+        self._watching.enter_context(self._traffic or nullcontext())
+        self._run_locust()
+
+    def _save_traffic(self) -> None:
+        if self._traffic:
+            with self._writing(TRAFFIC_JSON):
+                self._traffic.save(self._run)
+
+    def _run_locust(self) -> None:
+        fleet = self._fleet
+        try:
+            fleet.start()
+            preload_conclusion(lambda: not (fleet.finished.is_set() or self._run.file(PROGRESS_JSONL).exists()))
+            if fleet.web_address:
+                self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
+            printer = Printer(quiet=True) if self._request.only_summary else self._printer
+            clusters, active = self._supervisor.clusters, self._supervisor.engine.active
+            upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
+            with LiveProgress(printer, clusters, self._plan.load.run_time, active=active, upcoming=upcoming) as live:
+                self._follow(live)
+        except KeyboardInterrupt:
+            if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
+                self._printer.say("Ctrl-C before any load: there is nothing to check")
+                self._read_phase.release_locust()
+                fleet.stop()
+                raise
+            self._interrupted |= not self._read_phase.is_ready
+            self._announce_ctrl_c("finishing the final reads" if self._read_phase.is_ready else "ending the load early")
+            if self._request.launch.is_main_job:
+                finish_failover(self._supervisor, self._run)
+            self._read_phase.end_load()
+        except HarnessFailed as error:
+            self._problems.append(str(error))
+            self._read_phase.end_load()
+        except (RuntimeError, MemoryError) as error:
+            if not is_out_of_memory(error):
+                raise
+            self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
+            self._read_phase.end_load()
+
+    def _announce_ctrl_c(self, doing: str) -> None:
+        self._has_seen_ctrl_c = True
+        self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
+
+    def settle(self) -> None:
+        """Heal the faults, run the final reads, and stop Locust and the targets."""
+        with self._watching:
+            try:
+                self.read_back()
+            except KeyboardInterrupt:
+                if self._has_seen_ctrl_c:
+                    raise
+                self._announce_ctrl_c("finishing the final reads")
+                self.read_back()
+        self._stop()
+        self.note_end()
+
+    def abandon(self) -> None:
+        """Let Locust remove the test's data, if it is still running. Call it before the targets are stopped."""
+        self._read_phase.abandon()
+
+    def _stop(self) -> None:
+        self._read_phase.end_locust()
+        if problem := self._fleet.problem():
+            self._add_problem(problem)
+        if self._pods:
+            self._pods.close()
+        self._supervisor.stop_targets()
+        for problem in filter(None, (target._not_restored() for target in self._supervisor.targets)):
+            self._add_problem(problem)
+
+    def tell_settings(self) -> None:
+        """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
+        print_preflight(self._run, self._printer)
+        for warning in self._fleet._option_warnings():
+            self._printer.warn(warning)
+        found = LocustSettings.from_json(self._fleet.settings())
+        if applied := found.applied:
+            self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}")
+        if ignored := found.ignored:
+            self._printer.say(f"the plan overrides these Locust settings: {', '.join(ignored)}")
+
+    def note(self, facts: dict[str, Any]) -> None:
+        """Add to run.json."""
+        with self._writing(RUN_JSON):
+            update_run_info(self._run, RunInfo.from_json(facts))
+
+    @contextmanager
+    def _writing(self, what: str) -> Iterator[None]:
+        """An unreadable or unwritable record is a harness error, and does not prevent the verdict."""
+        try:
+            yield
+        except (HistoryError, RunDirectoryError) as error:
+            self._add_problem(str(error))
+        except OSError as error:
+            self._add_problem(f"cannot write {what} into {self._run.path}: {error.strerror or error}")
+
+    def _add_problem(self, sentence: str) -> None:
+        if sentence not in self._problems:
+            self._problems.append(sentence)
+
+    def read_back(self, *, keeps_locust: bool = False) -> None:
+        """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
+        self._reads: dict[str, Any] = {}
+        supervisor = self._supervisor
+        supervisor._service_watch.end_load()
+        with self._writing("the final reads"):
+            # Reads at every node would look like load, so the traffic is saved before them.
+            self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
+        self._read_phase.release_locust()
+        within_s = 0.0 if self._interrupted or self._problems else supervisor._recovery_within_s
+        supervisor._service_watch.check_all(self._read_phase._nodes_not_back, supervisor._last_healed_ns, within_s)
+        self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
+        print_cleanup(self._run, self._printer)
+
+    def note_end(self) -> None:
+        """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
+        lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
+        for observation in (*self._supervisor._service_watch.observations(), *lost):
+            append_observation(self._run, observation)
+        deaths = [sentence for _, sentence in self._supervisor.deaths]
+        deaths += self._supervisor._service_watch.restarts_by_platform()
+        ending = RunInfo(
+            end_ns=time.monotonic_ns(),
+            end_time=time.time(),
+            interrupted=self._interrupted,
+            targets=_targets_at_end(self._targets_at_start, self._supervisor.targets),
+            limits=[*_limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
+            final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
+            unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],
+            actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
+            harness_problems=self._problems,
+            locust_settings=LocustSettings.from_json(self._fleet.settings()),
+        )
+        self.note(ending.to_json())
+
+    def conclude(self) -> int:
+        """Check the test, write its reports, print the result and return the exit code."""
+        from swarmproof.report.conclusion import conclude  # see `preload_conclusion`
+
+        with publishing(self._run):
+            conclusion = conclude(self._run, self._printer, problems=self._problems, markdown=self._request.markdown)
+        self.contents = conclusion.contents
+        return conclusion.exit_code
+
+    def export(self) -> None:
+        """Write the test's exports, unless that is done or no load began. An error does not change the verdict."""
+        if self._is_exported or not self._run.file(PROGRESS_JSONL).exists():
+            return
+        try:
+            with publishing(self._run, None if self._printer.quiet else self._printer.err.print):
+                write_exports(self._run)
+        except (RunDirectoryError, OSError) as error:
+            self._printer.warn(f"cannot write the exports: {error}")
+        self._is_exported = True
+
+    def warn_of_missing_exports(self) -> None:
+        if warning := missing_exports_warning(self._run):
+            self._printer.warn(warning)
+
+    def _follow(self, live: LiveProgress) -> None:
+        began = time.monotonic()
+        run_time_s = self._plan.load.run_time
+        overtime_s = OVERTIME_S + FIRST_PROGRESS_WITHIN_S + self._request.launch.stop_timeout_s
+        watch = self._read_phase.watch()
+        while self._locust_is_running():
+            self._read_progress(live)
+            self._check_targets()
+            if self._read_phase.is_ready:
+                break
+            if not self._supervisor.progress and self._request.launch.expect_workers:
+                began = time.monotonic()  # the user may take any time to start the workers
+            waited_s = time.monotonic() - began
+            if not self._supervisor.progress and waited_s > FIRST_PROGRESS_WITHIN_S:
+                raise HarnessFailed(
+                    f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
+                )
+            is_overdue = run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s
+            if watch.is_stalled() and is_overdue:
+                log = self._fleet.commander.log_path
+                raise HarnessFailed(f"Locust did not exit after the run time, and {watch.describe_stall()}; see {log}")
+        if not self._supervisor.progress and not self._reader.read_new():  # a short run may end between two polls
+            self._fail_without_load()
+
+    def _locust_is_running(self) -> bool:
+        """Wait for one polling interval, and show Locust's output."""
+        is_running = not self._fleet.finished.wait(LOOK_AGAIN_S)
+        self._fleet.output.show_new()
+        if is_running and self._supervisor.ended.is_set():
+            raise KeyboardInterrupt  # `swarmproof down` acts as Ctrl-C
+        return is_running
+
+    def _read_progress(self, live: LiveProgress) -> None:
+        self._leadership.look(time.monotonic_ns())
+        self._supervisor._service_watch.poll_restarts()
+        for line in self._reader.read_new():
+            if not self._supervisor.progress:
+                self._begin(int(line.get("start_ns", line["at_ns"])))
+            self._supervisor.progress, self._progress_at = line, time.monotonic()
+            live.show(line)
+        self._read_phase.poll()
+        live.refresh()
+
+    def _begin(self, start_ns: int) -> None:
+        self.tell_settings()
+        self._supervisor._service_watch.start(start_ns, self._supervisor._follows_fault)
+        if self._traffic:
+            self._traffic.note_load()
+        self._supervisor.engine.hold = self._read_phase.why_faults_wait
+        self._supervisor.engine.begin(self._schedule, start_ns)
+
+    def _fail_without_load(self) -> NoReturn:
+        if refusal := self._fleet.refusal():
+            self._read_phase.release_locust()
+            self._fleet.stop()
+            raise LoadRefused(refusal)
+        raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")
+
+    def _check_targets(self) -> None:
+        """Raise HarnessFailed if the network, or a server without replicas, is gone. A cluster may lose a node."""
+        if self._supervisor.private and (problem := self._supervisor.private.problem()):
+            raise HarnessFailed(problem)
+        clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
+        redundant = {member.process for target in clusters for member in target.members}
+        for child, sentence in self._supervisor.deaths:
+            if child not in redundant and self._supervisor._service_watch.ends_the_run(child):
+                raise HarnessFailed(sentence)

@@ -1,0 +1,1 @@
+"""Follows the targets during a run: health, child processes, leaders, traffic, resource usage and logs."""

@@ -1,0 +1,282 @@
+"""Records who exchanges data with each target, from a thread of the supervisor, for the check `targets`.
+
+It asks the kernel, because a script can take an address from anywhere.
+"""
+
+import socket
+import sys
+import threading
+import time
+from collections import Counter, deque
+from collections.abc import Iterator, Sequence
+from contextlib import nullcontext, suppress
+from functools import cache, lru_cache
+from typing import Any, Final
+
+import psutil
+
+from swarmproof.records.run.traffic import (
+    LOAD,
+    UNIDENTIFIED,
+    Traffic,
+    address_of,
+    host_and_port,
+    is_loopback_host,
+    write_traffic,
+)
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.supervisor import Supervisor
+from swarmproof.running.watch.flows import SUPERVISOR, Ends, Flows
+from swarmproof.running.watch.listeners import Listeners, socket_owners
+from swarmproof.targets.network.links import LinkControl
+from swarmproof.targets.runtime.node import Node
+from swarmproof.targets.runtime.process import ChildProcess
+from swarmproof.targets.runtime.sockets.socket_tables import (
+    LISTEN,
+    InetSocket,
+    SocketTables,
+    UnixSocket,
+    cookie_of,
+    host_text,
+)
+
+#: How often the reports of closed connections are read.
+TICK_S: Final = 0.1
+DUMP_S: Final = 0.5
+#: With many sockets, dumps become rarer, to stay below this share of a core. Their counters are cumulative.
+DUMP_CPU_SHARE: Final = 0.01
+#: A port with more reports in one tick is left out for a while: it has shown enough, and must not crowd out others.
+BUSY_REPORTS: Final = 100
+MUTED_S: Final = 2.0
+#: A socket of the supervisor is reported or dumped long before so many more are opened.
+MAX_OWN_SOCKETS: Final = 2000
+
+
+@cache
+def _own_cookies() -> deque[int]:
+    """Of the sockets that this process connects from now on. A probe ends too soon to be found in /proc."""
+    cookies: deque[int] = deque(maxlen=MAX_OWN_SOCKETS)
+
+    def on_event(event: str, arguments: tuple[Any, ...]) -> None:
+        if event == "socket.connect":
+            with suppress(OSError):
+                cookies.append(cookie_of(arguments[0]))
+
+    sys.addaudithook(on_event)
+    return cookies
+
+
+class _Namespace:
+    """`host`: the address of the node that has it, or "" for the supervisor's."""
+
+    def __init__(self, host: str) -> None:
+        self.host = host
+        self.tables = SocketTables()
+        #: The ports on which a member listens here.
+        self.ports: set[int] = set()
+
+    def address(self, host: bytes, port: int) -> str:
+        """As other namespaces would write it."""
+        address = _address(host, port)
+        is_own = self.host and port in self.ports and is_loopback_host(host_and_port(address)[0])
+        return address_of(self.host, port) if is_own else address
+
+
+@lru_cache(maxsize=1024)
+def _address(host: bytes, port: int) -> str:
+    return address_of(host_text(host), port)
+
+
+def watch_if_needed(supervisor: Supervisor, load: Sequence[Node], *, may_stray: bool) -> "TrafficWatch | None":
+    """`may_stray`: the user's script or host says where the load goes. So may a program in front of a target.
+
+    Containers are not watched: the load can only reach them through the run's own ports.
+    """
+    local = [
+        one for one in supervisor.targets if any(isinstance(member.process, ChildProcess) for member in one.members)
+    ]
+    has_program = any(target.kind == "command" for target in local)
+    return TrafficWatch(supervisor, load) if has_program or (local and may_stray) else None
+
+
+class TrafficWatch:
+    """Enter it when the targets are ready. What it sees before the load shows their idle traffic."""
+
+    def __init__(self, supervisor: Supervisor, load: Sequence[Node]) -> None:
+        links = supervisor.link_control._opened() if isinstance(supervisor.link_control, LinkControl) else []
+        self._listeners = Listeners(supervisor.targets, links)
+        self._nodes = [*self._listeners.nodes.items(), *((LOAD, node) for node in load)]
+        self._hub = supervisor._hub
+        self._flows = Flows()
+        self._namespaces: list[_Namespace] = []
+        self._local_hosts: set[str] = set()
+        self._other_listeners: set[str] = set()
+        self._internal_ports: set[int] = set()
+        self._owners: dict[int, tuple[str, int] | None] = {}
+        self._muted_until: dict[int, float] = {}
+        self._from_ns = self._overflow_ns = 0
+        self._load_uses_udp = False
+        self._unobserved = ""
+        self._lock = threading.Lock()
+        self._stopping = threading.Event()
+
+    def __enter__(self) -> None:
+        with suppress(OSError):
+            interfaces = psutil.net_if_addrs().values()
+            families = (socket.AF_INET, socket.AF_INET6)
+            self._local_hosts = {one.address for some in interfaces for one in some if one.family in families}
+        try:
+            for name, host in {"": "", **(self._hub.addresses if self._hub else {})}.items():
+                with self._hub.inside(name) if self._hub and name else nullcontext():
+                    self._namespaces.append(_Namespace(host))
+        except OSError:
+            self._unobserved = "this system does not show its sockets"
+        else:
+            _own_cookies()
+        self._look(with_dump=True)
+        self._flows.take()  # what the setup has left in the counters
+        self._from_ns = time.monotonic_ns()
+        threading.Thread(target=self._watch, name="traffic", daemon=True).start()
+
+    def note_load(self) -> None:
+        """The load has begun: nothing is discarded from now on."""
+        self._flows.has_load = True
+
+    def save(self, run: RunDirectory) -> None:
+        """Write the record of one test, and begin that of the next. Errors: OSError."""
+        self._look(with_dump=True, is_last=True)
+        with self._lock:
+            traffic = Traffic(
+                self._from_ns,
+                time.monotonic_ns(),
+                self._listeners.members(),
+                self._flows.take(),
+                self._unobserved,
+                sorted(host for host in self._local_hosts if not is_loopback_host(host)),
+                sorted(self._other_listeners),
+                self._overflow_ns,
+                self._load_uses_udp,
+            )
+            self._from_ns = traffic.to_ns
+        write_traffic(run, traffic)
+
+    def __exit__(self, *_: object) -> None:
+        self._stopping.set()
+        with self._lock:
+            while self._namespaces:
+                self._namespaces.pop().tables.close()
+
+    def _watch(self) -> None:
+        dump_due = 0.0
+        while not (self._stopping.wait(TICK_S) or self._unobserved):
+            began, is_due = time.thread_time(), time.monotonic() >= dump_due
+            self._look(with_dump=is_due)
+            if is_due:
+                dump_due = time.monotonic() + max(DUMP_S, (time.thread_time() - began) / DUMP_CPU_SHARE)
+
+    def _look(self, *, with_dump: bool, is_last: bool = False) -> None:
+        with self._lock:
+            if self._unobserved:
+                return
+            try:
+                self._read_closed()
+                if with_dump:
+                    self._read_open()
+                self._flows.read_deferred(time.monotonic_ns(), everything=is_last)
+                now = time.monotonic()
+                muted = {port for port, until in self._muted_until.items() if until > now}
+                for namespace in self._namespaces:
+                    namespace.tables.report_only(self._listeners.ports - muted)
+            except (OSError, MemoryError) as error:
+                self._unobserved = f"the socket tables could not be read ({error})"
+
+    def _read_closed(self) -> None:
+        ports, busy, own = self._listeners.ports, Counter[int](), None
+        for namespace in self._namespaces:
+            closed, has_dropped = namespace.tables.closed()
+            now_ns = time.monotonic_ns()
+            self._overflow_ns = now_ns if has_dropped else self._overflow_ns
+            for one in closed:
+                if not (one.segments_in or one.segments_out):
+                    continue
+                if one.peer_port in ports:
+                    own = own or set(_own_cookies().copy())
+                    caller = SUPERVISOR if one.cookie in own else UNIDENTIFIED
+                    address = namespace.address(one.peer_host, one.peer_port)
+                    self._flows.read_client(one, caller, address, now_ns, is_closed=True)
+                elif one.port in ports:
+                    self._flows.defer_closed_server(one, namespace.address(one.host, one.port), now_ns)
+                busy[one.peer_port if one.peer_port in ports else one.port] += 1
+        for port, reports in busy.items():
+            if reports > BUSY_REPORTS:
+                self._muted_until[port] = time.monotonic() + MUTED_S
+
+    def _read_open(self) -> None:
+        dumps = [
+            (one, time.monotonic_ns(), list(one.tables.tcp()), list(one.tables.udp()), list(one.tables.unix()))
+            for one in self._namespaces
+        ]
+        inodes = {one.inode for _, _, tcp, udp, _ in dumps for one in (*tcp, *udp)}
+        inodes |= {inode for *_, unix in dumps for one in unix for inode in (one.inode, one.peer_inode)}
+        owners = self._owners if inodes <= self._owners.keys() else {**self._owners, **socket_owners(self._nodes)}
+        self._owners = {inode: owners.get(inode) for inode in inodes}
+        for namespace, now_ns, tcp, udp, unix in dumps:
+            self._find_listeners(namespace, tcp, udp)
+            self._read_unix(unix, now_ns)
+        self._flows.close_all_but(
+            {ends for namespace, now_ns, tcp, *_ in dumps for ends in self._read_connections(namespace, tcp, now_ns)}
+        )
+
+    def _owner(self, inode: int) -> str:
+        owner = self._owners.get(inode)
+        return owner[0] if owner else UNIDENTIFIED
+
+    def _find_listeners(self, namespace: _Namespace, tcp: Sequence[InetSocket], udp: Sequence[InetSocket]) -> None:
+        members = self._listeners.nodes
+        for one in tcp:
+            if one.state != LISTEN:
+                continue
+            if (owner := self._owner(one.inode)) in members:
+                namespace.ports.add(one.port)
+                self._listeners.add_tcp(owner, namespace.host or host_text(one.host), one.port)
+            elif owner == LOAD:
+                self._internal_ports.add(one.port)
+            elif owner == UNIDENTIFIED and one.port in self._listeners.ports and not namespace.host:
+                self._other_listeners.add(_address(one.host, one.port))
+        for one in udp:
+            if (owner := self._owner(one.inode)) in members and not one.peer_port:
+                self._listeners.add_udp(owner, namespace.host or host_text(one.host), one.port)
+            self._load_uses_udp |= owner == LOAD
+
+    def _read_unix(self, sockets: Sequence[UnixSocket], now_ns: int) -> None:
+        addresses = {}
+        for one in sockets:
+            owner = self._owners.get(one.inode)
+            if owner and owner[0] in self._listeners.nodes and (one.state == LISTEN or not one.peer_inode):
+                addresses[one.name] = self._listeners.add_unix(*owner, one.name)
+        for name in {one.name for one in sockets if self._owner(one.peer_inode) == LOAD} & addresses.keys():
+            self._flows.note(LOAD, addresses[name], now_ns)
+
+    def _read_connections(self, namespace: _Namespace, tcp: Sequence[InetSocket], now_ns: int) -> Iterator[Ends]:
+        """Yields those that concern the run: its own, and anybody's to a member."""
+        ports, own = self._listeners.ports, set(_own_cookies().copy())
+        listening = {one.port for one in tcp if one.state == LISTEN}
+        clients = {(one.host, one.port) for one in tcp if one.peer_port in ports}
+        for one in tcp:
+            if one.state == LISTEN or one.peer_port in self._internal_ports:
+                continue
+            if one.port not in listening and (one.port not in ports or one.peer_port in ports):
+                caller = SUPERVISOR if one.cookie in own else self._owner(one.inode)
+                if caller != UNIDENTIFIED or one.peer_port in ports:
+                    self._flows.read_client(one, caller, namespace.address(one.peer_host, one.peer_port), now_ns)
+                    yield one[1:5]
+            elif one.port in ports and (one.peer_host, one.peer_port) not in clients and self._is_remote(one.peer_host):
+                self._flows.read_server(one, namespace.address(one.host, one.port), now_ns)
+                yield one.peer_host, one.peer_port, one.host, one.port
+
+    def _is_remote(self, packed: bytes) -> bool:
+        """Whether the client's end is in none of the namespaces."""
+        host = host_text(packed)
+        return not (
+            is_loopback_host(host) or host in self._local_hosts or any(host == one.host for one in self._namespaces)
+        )

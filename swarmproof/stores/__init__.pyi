@@ -1,0 +1,1 @@
+# A documented path, for editors and type checkers. At run time, `swarmproof.compat` resolves it.

@@ -1,0 +1,1 @@
+"""Rollouts and migrations, and the undoing of what they changed."""

@@ -1,0 +1,1 @@
+"""Follows the objects, events, logs and resource usage of a namespace."""

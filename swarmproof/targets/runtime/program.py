@@ -1,0 +1,88 @@
+"""The outermost layer of each of our programs: signals, redaction, and errors as messages and exit codes."""
+
+import sys
+import traceback
+from collections.abc import Callable
+
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
+from swarmproof.core.redaction import remember_process
+from swarmproof.core.redaction.streams import redact_streams
+from swarmproof.targets.runtime.ending import Terminated, install_signal_handlers
+from swarmproof.targets.runtime.lost_output import flush_or_drop, ignore_write_errors
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
+
+Errors = tuple[type[Exception], ...]
+
+
+def common_errors() -> Errors:
+    """The exceptions of this layer and below whose text is a message for the user."""
+    from swarmproof.core.registry import PluginError
+    from swarmproof.records.histories.operations import HistoryError
+    from swarmproof.records.run_directory import RunDirectoryError
+    from swarmproof.targets.runtime.control import ControlError
+    from swarmproof.targets.runtime.errors import TargetError
+
+    return ControlError, HistoryError, PluginError, RunDirectoryError, TargetError
+
+
+def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors] = tuple) -> None:
+    """Turn errors into exit codes, never 1, which means invalid. `user_errors()` are printed without a traceback."""
+    # A closed terminal must not disturb the cleanup that SIGHUP starts. Results lost in a pipe or a file are an error.
+    if sys.stdout is None or sys.stdout.isatty():
+        ignore_write_errors("stdout")
+    ignore_write_errors("stderr")
+    install_signal_handlers()
+    remember_process()
+    redact_streams("stderr")  # standard output is left to Printer: an exported history must pass unchanged
+    try:
+        check_memory()
+        _run_command(program, user_errors)
+    except Exception as error:
+        if is_out_of_memory(error):
+            print(f"error: {OUT_OF_MEMORY}", file=sys.stderr)
+        else:
+            traceback.print_exc()
+            print("error: this is a bug in swarmproof; please report it with the lines above", file=sys.stderr)
+        sys.exit(EXIT_HARNESS)
+    finally:
+        flush_or_drop(sys.stdout)
+
+
+def _run_and_flush(program: Callable[[], None]) -> None:
+    """Buffered results that cannot be written fail like any other write."""
+    try:
+        program()
+    except SystemExit as end:
+        if end.code not in (EXIT_INTERRUPTED, EXIT_TERMINATED):
+            sys.stdout.flush()
+        raise
+    sys.stdout.flush()
+
+
+def _run_command(program: Callable[[], None], user_errors: Callable[[], Errors]) -> None:
+    from rich.console import Console
+
+    try:
+        _run_and_flush(program)
+    except KeyboardInterrupt:
+        sys.exit(EXIT_INTERRUPTED)
+    except Terminated:
+        sys.exit(EXIT_TERMINATED)
+    except SystemExit as end:
+        if isinstance(end.__context__, BrokenPipeError):
+            sys.exit(EXIT_HARNESS)  # the reader of our output went away; typer says 1, which means invalid here
+        raise
+    except Exception as error:
+        from swarmproof.core.registry import plugin_failure
+
+        # The common errors first: the imports of `user_errors` may fail for the same reason.
+        if any(isinstance(error, kinds()) for kinds in (common_errors, user_errors)):
+            message = str(error)
+        elif not is_out_of_memory(error) and (of_plugin := plugin_failure(error)):
+            message = of_plugin
+        elif isinstance(error, OSError):  # a missing permission, a full disk
+            message = f"{error.strerror or error}" + (f" ({error.filename})" if error.filename else "")
+        else:
+            raise
+        Console(stderr=True, highlight=False, soft_wrap=True, markup=False, emoji=False).print(f"error: {message}")
+        sys.exit(EXIT_HARNESS)

@@ -1,0 +1,140 @@
+"""A program and its descendants, even in other sessions: found below its keeper on Linux, elsewhere by group."""
+
+import contextlib
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Sequence
+
+from swarmproof.targets.runtime.keeper import ALLOW_DRAIN, FORBID_DRAIN, Entry, all_processes, entry_of
+from swarmproof.targets.runtime.usage import UsageMeter
+
+# Stopped, traced, or gone.
+STANDING = "TtZX"
+# A process that waits for a disk stops only after that.
+STOPPED_WITHIN_S = 2.0
+LOOK_AGAIN_S = 0.001
+
+
+class ProcessTree:
+    """What the guard has started. `pid` is the program itself; `root` is the process that we can wait for."""
+
+    def __init__(self, root: "subprocess.Popen[bytes]", keeper: int | None = None, pid: int = 0) -> None:
+        """`root` is the program itself when there is no `keeper`."""
+        self.root = root
+        self.pid = pid or root.pid
+        self._keeper = keeper
+        self.meter = UsageMeter(keeper) if keeper is not None else None
+        self._may_drain = False
+        entry = entry_of(root.pid)
+        self.identity = (root.pid, entry.started if entry else 0)
+
+    def poll(self) -> int | None:
+        return self.root.poll()
+
+    def wait(self, timeout_s: float | None = None) -> int:
+        """The program's exit code as subprocess has it, when everything of it is gone."""
+        return self.root.wait(timeout_s)
+
+    def signal_main(self, number: signal.Signals) -> bool:
+        """To the program alone; whether it was there. If it exits, its children get time to finish."""
+        self._allow_drain(True)
+        try:
+            os.kill(self.pid, number)
+        except (ProcessLookupError, PermissionError):
+            return False
+        return True
+
+    def signal(self, number: signal.Signals) -> bool:
+        """To the program's own process group; whether there was one. After SIGKILL its keeper ends the others."""
+        if number not in (signal.SIGSTOP, signal.SIGCONT):
+            self._allow_drain(False)
+        try:
+            os.killpg(self.pid, number)
+        except (ProcessLookupError, PermissionError):
+            return False
+        return True
+
+    def _allow_drain(self, allowed: bool) -> None:
+        if self._keeper is not None and allowed != self._may_drain:
+            self._may_drain = allowed
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self._keeper, ALLOW_DRAIN if allowed else FORBID_DRAIN)
+
+    def pause(self) -> bool:
+        """SIGSTOP for all of them; returns when they stand still. Whether there was anything to stop."""
+        found = self.signal(signal.SIGSTOP)
+        deadline = time.monotonic() + STOPPED_WITHIN_S
+        stood: set[int] = set()
+        while time.monotonic() < deadline:
+            members = self.members()
+            running = [entry for entry in members if entry.state not in STANDING]
+            now = {entry.pid for entry in members} if not running else set()
+            # One that forked while we looked has a child that only the next look shows.
+            if not running and now <= stood:
+                break
+            stood = now
+            for entry in running:
+                send(entry, signal.SIGSTOP)
+            if running:
+                time.sleep(LOOK_AGAIN_S)
+        return found
+
+    def resume(self) -> bool:
+        """SIGCONT for all of them; whether there was anything to continue."""
+        found = self.signal(signal.SIGCONT)
+        for entry in self.members():
+            if entry.state in "Tt":
+                send(entry, signal.SIGCONT)
+        return found
+
+    def is_stopped(self) -> bool:
+        """Whether the kernel reports the program as stopped, and nothing of it as running."""
+        if self._keeper is None:
+            out = subprocess.run(["ps", "-o", "state=", "-p", str(self.pid)], capture_output=True, check=False).stdout
+            return out.strip().startswith(b"T")
+        states = {entry.pid: entry.state for entry in self.members()}
+        return states.get(self.pid, "") in ("T", "t") and all(state in STANDING for state in states.values())
+
+    def end(self) -> None:
+        """Kill all of them, without waiting."""
+        if self._keeper is not None:
+            with contextlib.suppress(ProcessLookupError):
+                self.root.send_signal(signal.SIGTERM)  # which a keeper takes as an order
+        else:
+            self.signal(signal.SIGKILL)
+
+    def members(self) -> Sequence[Entry]:
+        """Every process below the keeper; without one only the program."""
+        if self._keeper is None:
+            return ()
+        children: dict[int, list[Entry]] = {}
+        for entry in all_processes():
+            children.setdefault(entry.parent, []).append(entry)
+        found = list(children.get(self._keeper, ()))
+        for entry in found:  # grows as it goes down
+            found.extend(children.get(entry.pid, ()))
+        return found
+
+
+def send(entry: Entry, number: signal.Signals) -> None:
+    """Signal this process, and no other one that has been given its number since."""
+    try:
+        handle = os.pidfd_open(entry.pid)
+    except ProcessLookupError:
+        return
+    except (AttributeError, OSError):  # an old kernel
+        handle = None
+    try:
+        now = entry_of(entry.pid)
+        if now is None or now.started != entry.started:
+            return
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            if handle is not None:
+                signal.pidfd_send_signal(handle, number)
+            else:
+                os.kill(entry.pid, number)
+    finally:
+        if handle is not None:
+            os.close(handle)

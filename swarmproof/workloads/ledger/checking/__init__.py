@@ -1,0 +1,1 @@
+"""Compares the recorded writes of a ledger with its reads."""

@@ -1,0 +1,143 @@
+"""Finds the writes whose outcome only the script could know, so that neither their absence nor presence is judged."""
+
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Final
+
+import numpy as np
+
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.run_events import Bools
+from swarmproof.judge.verdict import plural
+from swarmproof.records.histories.ledgers import (
+    _AMBIGUOUS,
+    _BY_SCRIPT,
+    _CONFIRMED,
+    _CONTRADICTED,
+    _REFUSED_LAST,
+    _UNOBSERVED,
+    PARTIAL,
+)
+from swarmproof.workloads.ledger.checking.indeterminate import outside_faults
+from swarmproof.workloads.ledger.checking.tally import Tally
+from swarmproof.workloads.ledger.history import Writes
+from swarmproof.workloads.ledger.recording.attempts import _LOGIN
+
+#: The parts of a path that may be ids.
+_IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
+_RESULTS: Final = re.compile(r" -> [^;]*")
+_CREATED: Final = re.compile(r"(?:->|,) 201\b")
+_MULTI_STATUS: Final = re.compile(r"(?:->|,) 207(?:;|$)")
+_DESTINATION: Final = re.compile(r"(?:->|,) 30\d to ([^;,]*)(?:;|$)")
+#: Stored writes that were redirected to more kinds of path than this have names in them, so none is unusual.
+_MAX_DESTINATIONS: Final = 3
+
+#: By cause, why only the script can know whether a write was acknowledged, and what it should do.
+_UNDECIDED: Final = {
+    PARTIAL: (
+        "the request with the ref succeeded and another failed",
+        "call ref.acknowledge() or ref.unknown() in that case",
+    ),
+    _AMBIGUOUS: (
+        "different requests to one path had different results, and may be retries or separate operations",
+        "call ref.acknowledge() when the one that writes succeeds, and otherwise ref.unknown()",
+    ),
+    _CONFIRMED: (
+        "a request succeeded, but another failed, or the script raised or failed the response",
+        "call ref.acknowledge() as soon as the write is confirmed, and ref.unknown() if it is not",
+    ),
+    _CONTRADICTED: (
+        "a request succeeded, and a later one was refused",
+        "call ref.acknowledge() if the first stores the write, and otherwise ref.refuse()",
+    ),
+    _UNOBSERVED: (
+        "swarmproof could not see the response to the write in its block",
+        "check the response in the block, and call ref.acknowledge() or ref.unknown()",
+    ),
+}
+
+_Test = Callable[[str], bool]
+
+
+def why_undecided(writes: Writes, counted: Tally, asked: Asked) -> str:
+    """Describe those writes, and keep them from being counted as lost."""
+    count, why = undecided_among(writes, counted.absent_indeterminate.tolist(), asked)
+    doubtful, doubt = _doubtful_losses(writes, counted.lost, counted.copies > 0)
+    counted.visible[doubtful] = False
+    if count or doubtful:
+        return f"{plural(count + len(doubtful), 'missing write')} may be lost: {doubt or why}"
+    refused = {ref for ref, cause in writes.causes.items() if cause in (_REFUSED_LAST, _CONTRADICTED)}
+    rows = [row for row, ref in enumerate(writes.refs if refused else ()) if ref in refused and counted.copies[row]]
+    if not rows:
+        return ""
+    cause, remedy = _UNDECIDED[_CONTRADICTED]
+    what = plural(len(rows), "existing write")
+    return f"{what} may have been refused: {cause} ({writes.requests[rows[0]]}); {remedy}"
+
+
+def undecided_among(writes: Writes, rows: Iterable[int], asked: Asked) -> tuple[int, str]:
+    """Count those among some indeterminate writes, and give the cause and remedy of the first."""
+    causes, refs = writes.causes, writes.refs
+    undecided = [row for row in rows if causes.get(refs[row]) in _UNDECIDED]
+    if _CONFIRMED in causes.values():  # a fault is expected to break blocks off between their steps
+        outside = outside_faults(writes, asked)
+        undecided = [row for row in undecided if outside[row] or causes[refs[row]] != _CONFIRMED]
+    if not undecided:
+        return 0, ""
+    cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]
+    request = writes.requests[undecided[0]] or "its request was sent after the block had ended"
+    return len(undecided), f"{cause} ({request}); {remedy}"
+
+
+def _doubtful_losses(writes: Writes, is_lost: Bools, is_found: Bools) -> tuple[list[int], str]:
+    """Return the missing writes whose acknowledgement may have been none, and the cause and remedy of the first."""
+    lost = [(row, writes.requests[row] or "") for row in np.flatnonzero(is_lost).tolist()]
+    # A 201 shows that the steps did write, and so does the script's word.
+    lost = [(row, text) for row, text in lost if not _CREATED.search(text) and _BY_SCRIPT not in text]
+    if not lost:
+        return [], ""
+    stored = {writes.requests[row] or "" for row in np.flatnonzero(is_found).tolist()}
+    doubts: Sequence[tuple[_Test, str, str]] = (
+        (
+            _was_left_early(stored),
+            "the block made only the first steps of those that were stored",
+            "call ref.refuse() when leaving it without writing, or else ref.acknowledge()",
+        ),
+        (
+            _was_sent_elsewhere(stored),
+            "it was redirected to another page than those that were stored",
+            "check the page in the block, and call ref.acknowledge() or ref.unknown()",
+        ),
+        (
+            lambda text: _MULTI_STATUS.search(text) is not None,
+            "status 207 can hold a failure",
+            "check its parts in the block, and call ref.acknowledge() or ref.unknown()",
+        ),
+    )
+    rows, why = [], ""
+    for row, text in lost:
+        if doubt := next((one for one in doubts if one[0](text)), None):
+            rows.append(row)
+            why = why or f"{doubt[1]} ({text}); {doubt[2]}"
+    return rows, why
+
+
+def _was_left_early(stored: Collection[str]) -> _Test:
+    complete = {_steps(text) for text in stored if _BY_SCRIPT not in text}
+    beginnings = {steps[:count] for steps in complete for count in range(1, len(steps))} - complete
+    return lambda text: _steps(text) in beginnings
+
+
+def _steps(description: str) -> tuple[str, ...]:
+    return tuple(_IDS.sub("", _RESULTS.sub("", part)) for part in description.split("; ") if " -> " in part)
+
+
+def _was_sent_elsewhere(stored: Collection[str]) -> _Test:
+    usual = {path for text in stored for path in _destinations(text)}
+    if len(usual) <= _MAX_DESTINATIONS:
+        return lambda text: not _destinations(text) <= usual
+    return lambda text: any(path not in usual and _LOGIN.search(path) for path in _destinations(text))
+
+
+def _destinations(description: str) -> set[str]:
+    return {_IDS.sub("", path) for path in _DESTINATION.findall(description)}

@@ -1,0 +1,283 @@
+"""What became of a ledger's changes and deletions, and whether its users' reads were current."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from operator import attrgetter, countOf
+from typing import Final
+
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.foreign.events import LARGEST
+from swarmproof.judge.run_events import Ints
+from swarmproof.judge.verdict import grouped, plural
+from swarmproof.records.histories.entry_values import WHOLE, Values, digest_of, fields_of, label_of, values_of
+from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW, READ, WRITE
+from swarmproof.workloads.ledger.checking.entries import Entry
+from swarmproof.workloads.ledger.checking.tally import Tally
+from swarmproof.workloads.ledger.checking.value_check import (
+    CAME_BACK,
+    LOST_EDITS,
+    REFUSED_EDITS,
+    STALE_READS,
+    WRONG_CONTENTS,
+    Finding,
+    ValueCheck,
+)
+from swarmproof.workloads.ledger.history import (
+    ACKNOWLEDGED,
+    INDETERMINATE,
+    REFUSED,
+    FinalRead,
+    LedgerHistory,
+    Writes,
+    _Step,
+)
+
+KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
+_NULL: Final = values_of(None)
+_VALUES_OF: Final = attrgetter("values")
+_NOT_FOUND: Final = re.compile(r"(?:->|,) (?:404|410|NOT_FOUND)\b")
+_STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
+#: A step that is in flight when a fault begins has been sent at most so long before.
+_IN_FLIGHT_NS: Final = 1_000_000_000
+
+
+def reopen_deletions(steps: list[_Step], asked: Asked) -> None:
+    """Make a deletion that found nothing indeterminate if a proxy may have sent it twice: in a fault, or when slow."""
+    for place, step in enumerate(steps):
+        if step.outcome == REFUSED and step.kind == _DELETE and _NOT_FOUND.search(step.request):
+            in_fault = (
+                step.call_ns <= (one.healed_ns or LARGEST) and step.return_ns >= one.requested_ns
+                for one in asked.faults
+            )
+            if step.return_ns - step.call_ns > _IN_FLIGHT_NS or any(in_fault):
+                steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
+
+
+def release_deleted(entries: Sequence[Entry], outcomes: Ints) -> list[int]:
+    """Make the writes optional whose entries may have been deleted. Returns their rows."""
+    rows = [entry.row for entry in entries if entry.row is not None and entry.deletions()]
+    outcomes[[row for row in rows if outcomes[row] == ACKNOWLEDGED]] = INDETERMINATE
+    return rows
+
+
+class EntryAudit:
+    """Compares the entries with one final read. A follower's read is compared with the entries that it follows."""
+
+    def __init__(
+        self, entries: Sequence[Entry], writes: Writes, ledger: LedgerHistory, counted: Tally, asked: Asked
+    ) -> None:
+        assert ledger.read is not None
+        self._writes, self._counted, self._asked = writes, counted, asked
+        self._read: FinalRead = ledger.read
+        self._listed_before = set(ledger.read.how.listed_before)
+        self._is_follower = ledger.follows is not None
+        self._within_ns = int((ledger.within_s or 0) * 1e9)
+        self._final = _Step(READ, "", None, ledger.read.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
+        #: Why finding nothing would prove nothing.
+        self.gap = ""
+        #: The acknowledged steps that name neither a write of this test nor an entry that was listed, by kind.
+        self.unmatched = Counter[str]()
+        #: The number of deleted entries whose ids may belong to others now.
+        self.reused_ids = 0
+        #: The number of absent entries that an indeterminate deletion excuses.
+        self.maybe_deleted = 0
+        self.values = ValueCheck(ledger.read.call_ns, self._within_ns)
+        self._copies: list[int] = counted.copies.tolist()
+        found: list[Finding] = []
+        for entry in entries:
+            exists, final = self._state(entry)
+            if exists and not entry.has_deletions and not (entry.has_reads and _NULL in map(_VALUES_OF, entry.steps)):
+                self.values.add(entry, final, with_reads=not self._is_follower)  # only its values are at stake
+            else:
+                found += self._check(entry, exists, final)
+        found += self._proved(self.values.findings())
+        if self.values.unseen_edits and not self.values.seen_edits and not self._is_follower:
+            self.gap = (
+                self.gap or "every edit was replaced or deleted before a read showed it; keep some, or call saw()"
+            )
+        self.findings: dict[str, list[Finding]] = {kind: [] for kind in KINDS}
+        counted_once: set[tuple[str, str, int]] = set()
+        for one in sorted(map(self._lost_in_fault, found), key=lambda one: one.step.call_ns):
+            subject = one.read if one.kind == STALE_READS else one.entry if one.kind == WRONG_CONTENTS else one.step
+            if (key := (one.kind, one.entry.key, getattr(subject, "call_ns", 0))) not in counted_once:
+                counted_once.add(key)
+                self.findings[one.kind].append(one)
+
+    def _check(self, entry: Entry, exists: bool, final: Values | None) -> Iterator[Finding]:
+        deletions = entry.deletions()
+        if deletions and exists and self._may_be_another(entry, final):
+            self.reused_ids += 1
+            exists, final = False, None
+        deletion = entry.final_deletion() if deletions else None
+        self.maybe_deleted += bool(deletions) and not exists and all(one.outcome != ACKNOWLEDGED for one in deletions)
+        if deletion and exists:
+            if deletion.return_ns < self._read.call_ns:
+                yield Finding(CAME_BACK, entry, deletion, self._final)
+            final = None
+        elif not exists and entry.row is None and not self._was_there(entry):
+            kind = _DELETE if deletions else _CHANGE
+            self.unmatched.update(one.kind for one in entry.steps if one.kind == kind and one.outcome == ACKNOWLEDGED)
+        elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
+            done = (one for one in entry.steps if one.kind == _CHANGE and one.outcome == ACKNOWLEDGED)
+            yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
+        if not self._is_follower and entry.has_reads:
+            entry = self._without_absences(entry)
+            if deletions:
+                entry = self._without_successors(entry, deletions[0].call_ns)
+            yield from self._stale_existence(entry, deletions, deletion, exists)
+        self.values.add(entry, final, with_reads=not self._is_follower)
+
+    def _was_there(self, entry: Entry) -> bool:
+        """Return whether an entry of others is known to have existed under a key that the reader uses."""
+        if self._read.how.lookup:
+            return any(step.kind == _SAW and step.values != _NULL for step in entry.steps)
+        return entry.key in self._listed_before
+
+    def _is_optional(self, entry: Entry) -> bool:
+        """Return whether the final read could show an entry whose write is indeterminate, or preceded the test."""
+        if self._is_follower or entry.row is None:
+            return not self._is_follower
+        return bool(self._counted.visible[entry.row] and self._counted.outcomes[entry.row] == INDETERMINATE)
+
+    def _state(self, entry: Entry) -> tuple[bool, Values | None]:
+        """Return whether the final read has the entry, and its value there."""
+        read = self._read
+        if entry.row is None:
+            return read.counts[entry.key] > 0, read._values.get(entry.key)
+        if not self._copies[entry.row]:
+            return False, None
+        key = self._writes.ids[entry.row] if self._counted.by_id else None
+        return True, read._values.get(key or entry.key)
+
+    def _may_be_another(self, entry: Entry, final: Values | None) -> bool:
+        """Return whether the id of a deleted entry may have been given to one that this test does not know."""
+        if not self._counted.by_id or self._read.stored or entry.row is None:
+            return False
+        if not (self._writes.ids[entry.row] or "").isdecimal():  # only counters repeat themselves
+            return False
+        if final is not None and any(one.values for one in entry.edits()):
+            return _is_foreign(entry, final)
+        return self._last_without_id_ns > entry.deletions()[0].call_ns
+
+    @cached_property
+    def _last_without_id_ns(self) -> float:
+        """The latest end of a write that has no id."""
+        ends = (end_ns for end_ns, one in zip(self._writes.return_ns, self._writes.ids, strict=True) if one is None)
+        return max(ends, default=float("-inf"))
+
+    def _without_successors(self, entry: Entry, deleted_ns: int) -> Entry:
+        """Leave out the reads after a deletion that may have shown another entry under the same id."""
+        if not any(step.kind == _SAW and step.return_ns >= deleted_ns for step in entry.steps):
+            return entry
+        server_id = None if entry.row is None else self._writes.ids[entry.row]
+        is_reused = server_id is not None and self._id_uses[server_id] > 1
+
+        def is_kept(step: _Step) -> bool:
+            is_later = step.kind == _SAW and step.return_ns >= deleted_ns
+            return not (is_later and step.values is not None and (is_reused or _is_foreign(entry, step.values)))
+
+        return replace(entry, steps=list(filter(is_kept, entry.steps)))
+
+    @cached_property
+    def _id_uses(self) -> Counter[str | None]:
+        return Counter(self._writes.ids)
+
+    @staticmethod
+    def _without_absences(entry: Entry) -> Entry:
+        """`saw(ref, None)` means that the entry was absent, unless None was written to it."""
+        if _NULL not in [step.values for step in entry.steps if step.kind == _SAW]:
+            return entry
+        if any(step.values == _NULL for step in entry.edits()):
+            return entry
+        steps = [one._replace(values=None) if one.values == _NULL else one for one in entry.steps]
+        return replace(entry, steps=steps)
+
+    def _stale_existence(
+        self, entry: Entry, deletions: Sequence[_Step], deletion: _Step | None, exists: bool
+    ) -> Iterator[Finding]:
+        """An entry that is wrong in the final read has been counted as lost, or as come back."""
+        write = entry.steps[0]
+        existed = write.kind == WRITE and write.outcome == ACKNOWLEDGED and (exists or bool(deletions))
+        for read in (step for step in entry.steps if step.kind == _SAW):
+            began_ns = read.call_ns - self._within_ns
+            if read.values is not None:
+                if deletion and not exists and deletion.return_ns < began_ns:
+                    yield Finding(STALE_READS, entry, deletion, read)
+            elif existed and write.return_ns < began_ns and all(one.call_ns > read.return_ns for one in deletions):
+                yield Finding(STALE_READS, entry, write, read)
+
+    def _proved(self, findings: Sequence[Finding]) -> Iterator[Finding]:
+        """A field that was never read as it was written is probably read in another form, and proves nothing."""
+        matched = self.values.matched
+        proved = {READ: matched[READ] | set(self._read.how.proved_fields), _SAW: matched[_SAW]}
+        for one in findings:
+            if one.field in proved[one.read.kind] or one.kind != WRONG_CONTENTS:
+                yield one
+            elif not self.gap:
+                who = "the reader never returned" if one.read.kind == READ else "saw() was never given"
+                what = "a value" if one.field == WHOLE else f"a value of {one.field!r}"
+                self.gap = (
+                    f"{who} {what} that was written; for {one.entry.key} it had {label_of(one.seen)} "
+                    f"instead of {label_of(one.written)}; either the application does not keep it, "
+                    "or it is read in another form"
+                )
+
+    def has_caught_up(self, stale: Finding) -> bool:
+        """Return whether a later read shows that the entry has left the stale value behind."""
+        if not stale.written:
+            return True
+        return bool(self._shown_after(stale, stale.read.call_ns) - {digest_of(stale.seen)})
+
+    def _shown_after(self, one: Finding, since_ns: int) -> set[str]:
+        """Return the digests that later reads, and the final one, had in the field of a finding."""
+        later = [step.values for step in one.entry.steps if step.kind == _SAW and step.call_ns > since_ns]
+        reads = (*later, self._state(one.entry)[1])
+        return {digest_of(token) for values in reads for name, token in fields_of(values) if name == one.field}
+
+    def _lost_in_fault(self, one: Finding) -> Finding:
+        """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
+        if one.kind != STALE_READS or one.step.kind != _CHANGE:
+            return one
+        healed = [fault.healed_ns for fault in self._asked.faults if fault.healed_ns]
+        since_ns = max((at for at in healed if one.step.return_ns < at < one.read.call_ns - self._within_ns), default=0)
+        if not since_ns:
+            return one
+        return one if digest_of(one.written) in self._shown_after(one, since_ns) else one._replace(kind=LOST_EDITS)
+
+
+def _is_foreign(entry: Entry, values: Values) -> bool:
+    """Return whether some field has a value that was never written to this entry."""
+    written = {(name, digest_of(token)) for one in entry.edits() for name, token in fields_of(one.values)}
+    names = {name for name, _ in written}
+    return any(name in names and (name, digest_of(token)) not in written for name, token in fields_of(values))
+
+
+def step_counts(steps: Sequence[_Step]) -> dict[str, int]:
+    """Return the numbers of acknowledged changes and deletions, of indeterminate ones, and of reads."""
+    counts = Counter(map(attrgetter("kind", "outcome"), steps))
+    return {
+        "changes": counts[_CHANGE, ACKNOWLEDGED],
+        "deletions": counts[_DELETE, ACKNOWLEDGED],
+        "indeterminate_edits": counts[_CHANGE, INDETERMINATE] + counts[_DELETE, INDETERMINATE],
+        "reads_of_users": counts[_SAW, ACKNOWLEDGED],
+    }
+
+
+def unexplained_steps(steps: Sequence[_Step], asked: Asked) -> Iterator[tuple[bool, str]]:
+    """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
+    if (windows := asked._fault_windows) is None:
+        return
+    indeterminate = [one for one in steps if one.outcome == INDETERMINATE]
+    for kind, noun in ((_CHANGE, "change"), (_DELETE, "deletion")):
+        ended = [one for one in indeterminate if one.kind == kind and not _STOPPED.search(one.request)]
+        open_steps = [
+            one for one in ended if not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
+        ]
+        if open_steps:
+            kind_of = attrgetter("kind")
+            total = len(ended) + countOf(map(kind_of, steps), kind) - countOf(map(kind_of, indeterminate), kind)
+            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(total)}"
+            yield 2 * len(open_steps) > total, f"{text} ({open_steps[0].request})"

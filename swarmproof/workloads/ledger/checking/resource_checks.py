@@ -1,0 +1,259 @@
+"""The checks of a `Resource`: that of its ledger, with what was left out, and one for each race."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Any, Final, NamedTuple
+
+from swarmproof.core.redaction import redact
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.gaps import _undecided
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.entry_values import digest_of, fields_of
+from swarmproof.records.histories.ledgers import _CHANGE
+from swarmproof.records.run.observations import Observation
+from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
+from swarmproof.workloads.ledger.checking.resource_coverage import BlindDeletions, blind_deletions
+from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
+from swarmproof.workloads.ledger.checking.value_check import LOST_EDITS, WRONG_CONTENTS
+from swarmproof.workloads.ledger.history import REFUSED, LedgerHistory
+
+#: By race: its subject, what a violation is, and what a pass is.
+_WORDS: Final = {
+    notes.FIELD_RACE: (
+        "concurrent updates of two fields",
+        "the update of one field undid that of another",
+        "both held",
+    ),
+    notes.DELETE_RACE: ("an update against a deletion", "an update brought back a deleted object", "the deletion held"),
+    notes.ETAG_RACE: ("one ETag used twice", "two updates with the same If-Match both succeeded", "one was refused"),
+}
+#: So many reasons for leaving out objects are listed.
+_MAX_REASONS: Final = 8
+#: So many of the objects that could not be deleted are named.
+MAX_LEFT_BEHIND: Final = 20
+_BLIND: Final = "a DELETE is not known to fail for a missing object, so read each object just before deleting it"
+
+
+class _Coverage(NamedTuple):
+    """What the ledger's own counts include although no read has checked it."""
+
+    blind: BlindDeletions
+    #: The absent objects that a DELETE without a clear outcome excuses.
+    maybe_deleted: int
+    #: The acknowledged updates that a read has confirmed or contradicted, and the others.
+    checked_updates: int
+    unchecked_updates: int
+    #: The ledger's check is UNKNOWN just for lack of a checked update.
+    lacks_updates: bool
+
+
+def _coverage(ledger: LedgerHistory, audit: EntryAudit | None, gap: str, asked: Asked) -> _Coverage:
+    if audit is None:
+        return _Coverage(blind_deletions(ledger, asked), 0, 0, 0, lacks_updates=False)
+    seen, unseen = audit.values.seen_edits, audit.values.unseen_edits
+    wrong = min(unseen, len(audit.findings[LOST_EDITS]) + len(audit.findings[WRONG_CONTENTS]))
+    lacks_updates = bool(gap and gap == audit.gap and unseen and not seen)
+    return _Coverage(blind_deletions(ledger, asked), audit.maybe_deleted, seen + wrong, unseen - wrong, lacks_updates)
+
+
+def resource_checks(
+    name: str, ledger: LedgerHistory, check: Check, *, audit: EntryAudit | None, gap: str, asked: Asked
+) -> list[Check]:
+    """`check` is that of the ledger alone, and `gap` is why that proves nothing."""
+    facts = ledger._resource
+    assert facts is not None
+    covered = _coverage(ledger, audit, gap, asked)
+    check = _with_duplicates(name, ledger, facts, _qualified(name, ledger, facts, covered, check))
+    check = _recounted(name, facts, covered, check)
+    omitted = [one for one in check.not_checked if not one.startswith(f"duplicates in {name}")]
+    planned = facts.plan.get("races", ()) if facts.proof else ()
+    races = [
+        _race(name, race, facts.races.get(race)) for race in planned if not facts.races.get(race, {}).get("why_not")
+    ]
+    observations = (*check.observations, *(_unchecked_parts(name, facts, covered) if check.verdict == VALID else ()))
+    return [replace(check, not_checked=(*omitted, *_not_checked(name, facts)), observations=observations), *races]
+
+
+def _recounted(name: str, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
+    """Count only the writes that were checked, and add what was left out or left behind."""
+    unread, evidence = len(covered.blind.unread), check.evidence
+    total = max(0, evidence["acknowledged_writes"] - unread - covered.maybe_deleted - covered.unchecked_updates)
+    evidence = evidence | {
+        "acknowledged_writes": total,
+        "checked_updates": covered.checked_updates,
+        "deleted_unread": unread,
+        "left_behind": len(facts.left_behind),
+        "left_behind_paths": [redact(one) for one in facts.left_behind[:MAX_LEFT_BEHIND]],
+    }
+    reason, omitted = check.reason, list(check.not_checked)
+    if unread:
+        omitted.append(f"whether {plural(unread, 'deleted object')} of {name} had been lost before: {_BLIND}")
+    if facts.proof and not covered.checked_updates:
+        why = "no read showed one" if evidence.get("changes") else "no update of an object of this test succeeded"
+        omitted.append(f"updates of {name}: {why}")
+        reason += ", but no update was checked" if check.verdict == VALID else ""
+    examined = check.examined and replace(check.examined, operations=total)
+    return replace(check, reason=reason, evidence=evidence, examined=examined, not_checked=tuple(omitted))
+
+
+def _unchecked_parts(name: str, facts: ResourceFacts, covered: _Coverage) -> Iterator[Observation]:
+    """What was declared and then left out may be just what is broken, so the headline must say it."""
+    if facts.unproved_deletions:
+        count = plural(facts.unproved_deletions, "deletion")
+        text = f"{name}: {count} cannot be checked: {facts.proof['unproved'].get('delete')}"
+        yield Observation(notes.UNPROVED_EDITS, name, text)
+    for field, edits in facts.unproved_edits.items():
+        text = f"{name}: {plural(edits, 'edit')} of {field} cannot be checked: {facts.proof['dropped'][field]}"
+        yield Observation(notes.UNPROVED_EDITS, name, text)
+    parts = [f"the field {field} was not checked: {why}" for field, why in facts.proof["dropped"].items()]
+    if unread := len(covered.blind.unread):
+        parts.append(f"{plural(unread, 'deleted object')} may have been lost before: {_BLIND}")
+    for (what, why), keys in facts.skipped.items():
+        parts.append(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} could not be checked: {why}")
+    for text in parts[:_MAX_REASONS]:
+        yield Observation(notes.UNCHECKED_PART, name, f"{name}: {text}")
+
+
+def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
+    objects, (unread, missing) = len(set(filter(None, ledger.writes.ids))), covered.blind
+    if not facts.proof:
+        why = ledger.problem.replace("the reader was not proved", "the resource was not proved") or "it was not proved"
+    elif facts.doubt:
+        why = facts.doubt
+    elif facts.excuses and check.verdict == INVALID:
+        why = f"objects are missing or differ, but the script may have caused that: {min(facts.excuses)}"
+    elif check.verdict == VALID and facts.suspects:
+        count, reason = plural(len(facts.suspects), "object"), min(facts.suspects.values())
+        why = f"{count} lost or changed, perhaps by the script: {reason}; check those with a Ledger"
+    elif check.verdict == VALID and facts.unidentified:
+        count, path = plural(len(facts.unidentified), "deleted object"), redact(facts.unidentified[0])
+        why = f"{count} may have come back: {path} exists again, but another object may have got its id"
+    elif check.verdict == VALID and facts.misread:
+        count = plural(len(facts.misread), "object")
+        why = f"{count} may be lost: {redact(facts.misread[0])} was absent or differed before its parent was deleted"
+    elif check.verdict == VALID and 2 * len(facts.released) > objects:
+        reason = max(facts.skipped, key=lambda key: (not key[0], len(facts.skipped[key] & facts.released)))[1]
+        why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
+    elif check.verdict == VALID and missing:
+        count = plural(len(missing), "object")
+        why = f"{count} may be lost: {redact(missing[-1])} was absent before its DELETE, which succeeded anyway"
+    elif check.verdict == VALID and 2 * (len(unread) + len(facts.released)) > check.evidence["acknowledged"] and unread:
+        created = plural(check.evidence["acknowledged"], "object")
+        why = f"{grouped(len(unread))} of {created} may have been lost before their deletion: {_BLIND}"
+    elif check.verdict == VALID and facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
+        why = f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
+    elif check.verdict == UNKNOWN and covered.lacks_updates:  # the ledger's remedy is a method that a resource lacks
+        reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
+        why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
+        return replace(check, reason=f"{name}: {why}")
+    elif check.verdict == VALID and (left_out := len(facts.released) + len(unread)):
+        return replace(check, reason=f"{check.reason}, except {plural(left_out, 'object')} not checked")
+    else:
+        return check
+    check = _undecided(check)
+    del check.evidence["incomplete_records"]
+    return replace(check, reason=f"{name}: {why}", observations=())
+
+
+def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
+    """A token that more objects have than requests have sent it shows a create that took effect twice."""
+    if check.verdict == UNKNOWN or not facts.listing.get("strangers"):
+        return check
+    writes, sent, unanswered = ledger.writes, set(), Counter[tuple[str, str]]()
+    for row, values in writes._values.items():
+        pairs = [(field, digest_of(token)) for field, token in fields_of(values)]
+        sent.update(pairs)
+        if writes.outcomes[row] != REFUSED:
+            unanswered.update(pairs * (writes.ids[row] is None))
+    if facts.omissions or facts.excuses or facts.released:  # they may have created or copied objects
+        return check
+    edits = (step.values for step in ledger._steps if step.kind == _CHANGE)
+    sent -= (
+        {(field, digest_of(token)) for values in edits for field, token in fields_of(values)}
+        if facts.foreign_edits
+        else set()
+    )
+    copies = Counter(
+        min(pairs) for one in facts.listing["strangers"] if (pairs := list(sent.intersection(one.items())))
+    )
+    if not (count := len(copies - unanswered)):
+        return check
+    text = f"{plural(count, 'create')} took effect more than once: the list has their values under further ids"
+    return replace(
+        check,
+        verdict=INVALID,
+        reason=f"{check.reason}, and {text}" if check.verdict == INVALID else f"{name}: {text}",
+        evidence=check.evidence | {"duplicated": count, "duplicated_writes": count},
+    )
+
+
+def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
+    proof = facts.proof
+    if not proof:
+        yield f"races on {name}: the resource was not proved"
+        return
+    for field, why in proof["dropped"].items():
+        yield f"the field {field} of {name}: {why}"
+    if why := proof["unproved"].get("delete"):
+        yield f"deletions of {name}: {why}"
+    for field in proof["ignored_by_create"]:
+        yield f"the first value of {field} in {name}: a create does not store it as it is sent"
+    reasons = sorted(facts.skipped.items(), key=lambda item: -len(item[1]))
+    for (what, why), keys in reasons[:_MAX_REASONS]:
+        yield f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: {why}"
+    if len(reasons) > _MAX_REASONS:
+        yield f"objects of {name} for {plural(len(reasons) - _MAX_REASONS, 'further reason')}"
+    yield from (f"in {name}, {what}" for what in sorted(facts.omissions))
+    yield from (f"in {name}, the effect of {what}" for what in sorted(facts.excuses)[:_MAX_REASONS])
+    if facts.foreign_edits:
+        yield f"{plural(facts.foreign_edits, 'edit')} of objects in {name} that this test is not known to have created"
+    if facts.plan.get("has_list"):
+        yield f"duplicates in {name} that its list does not show, or that have no value from text()"
+    else:
+        yield f"duplicates in {name}: pass list="
+    if len(proof["fields"]) > 1:
+        yield f"whether an update of several fields of {name} is atomic"
+    if not facts.plan.get("races"):
+        yield f"races on {name}: races=False"
+    for race, result in facts.races.items():
+        if result["why_not"]:
+            yield f"{_WORDS[race][0]} in {name}: {result['why_not']}"
+
+
+def _race(name: str, race: str, result: Mapping[str, Any] | None) -> Check:
+    """The verdict follows from the observation, unless that is tolerated."""
+    subject, violation, success = _WORDS[race]
+    result = result or {"pairs": 0, "tried": 0, "violations": 0, "problem": "the run ended before the race did"}
+    pairs, violations, kind = int(result["pairs"]), int(result["violations"]), notes.RACE_KINDS[race]
+    evidence = {"resource": name, "race": race, "tried": result["tried"], "pairs": pairs, "violations": violations}
+    counted = plural(pairs, "overlapping pair")
+    check = Check(f"race {name} {race}", VALID, f"{name}: {subject}: {success} in {counted}", evidence)
+    evidence["errors"] = errors = int(result.get("errors", 0))
+    if errors:
+        check.reason += f"; {plural(errors, 'request')} got a 5xx"
+    if busy := int(result.get("busy_pairs", 0)):
+        evidence["busy_pairs"] = busy
+        refusals = f"in {grouped(busy)} of {counted}, the server refused one request as busy"
+        check.reason = f"{name}: {subject}: nothing was undone, but {refusals}"
+        check.not_checked = (f"{subject} in {name} when both are carried out: {refusals}",)
+    check.examined = Examined(max(1, pairs), "overlapping pairs")
+    if violations:
+        (first, second), outcome = result["example"]["requests"], result["example"]["result"]
+        waiver = f'tolerate = ["{kind.replace(" ", "-")}{{{name}}}"]'
+        check.reason = f"{name}: {violation} in {grouped(violations)} of {counted}, without a fault"
+        check.evidence |= {"requests": [first, second], "result": outcome, "waiver": waiver}
+        check.observations = (Observation(kind, name, check.reason),)
+    if lost := result.get("lost"):  # no waiver of a race covers this
+        text = f"an object was created and never deleted, but is gone, so a write was lost or the login ended: {lost}"
+        check.evidence["lost_object"] = lost
+        check.verdict, check.reason = UNKNOWN, f"{name}: {subject}: {text}"
+    elif pairs < notes.MIN_PAIRS and not violations:
+        check.reason = (
+            f"{name}: {subject}: only {counted} of {result['tried']} counted, and {notes.MIN_PAIRS} are needed"
+        )
+        check.reason += f" ({result['problem']})" if result["problem"] else ""
+        check.not_checked = (f"{subject} in {name}: too few pairs counted",)
+        check.observations = (Observation(notes.UNTRIED_RACE, name, check.reason),)
+    return check

@@ -1,0 +1,352 @@
+"""Narrows the ledger of a `Resource` to what can be judged: this test's objects, proved fields and mapped requests."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any, Final
+
+from swarmproof.judge.foreign.events import LARGEST, Event
+from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.entry_values import Values, fields_of, values_of
+from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.records.histories.operations import FAIL
+from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, _digests
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.ledger.history import LedgerHistory
+
+_ABSENT: Final = values_of(None)
+#: A request below an object's path is taken to be harmless once it has left so many objects intact, and most.
+_MIN_INTACT: Final = 5
+_ALL_EDITS: Final = "edits and deletions"
+_MOVED: Final = "a field that moves the object was sent"
+
+
+@dataclass
+class ResourceFacts:
+    """The notes of one resource, and what was left out because of them."""
+
+    plan: dict[str, Any] = field(default_factory=dict)
+    proof: dict[str, Any] = field(default_factory=dict)
+    races: dict[str, dict[str, Any]] = field(default_factory=dict)
+    listing: dict[str, Any] = field(default_factory=dict)
+    #: By what was left out and why, the paths of the objects.
+    skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
+    #: The objects of which nothing is required.
+    released: set[str] = field(default_factory=set)
+    #: Further things that are not checked; requests that may have changed any object; why nothing can be trusted.
+    omissions: set[str] = field(default_factory=set)
+    excuses: set[str] = field(default_factory=set)
+    doubt: str = ""
+    #: The objects that were left out and differ, although no request was expected to remove them; with the reasons.
+    suspects: dict[str, str] = field(default_factory=dict)
+    #: The objects that were absent or differed in their last read before what they belong to was deleted.
+    misread: list[str] = field(default_factory=list)
+    #: The deleted paths that have an object again, which may be the deleted one or that of another client.
+    unidentified: list[str] = field(default_factory=list)
+    foreign_edits: int = 0
+    #: The script's acknowledged deletions, if the proof has seen none take effect.
+    unproved_deletions: int = 0
+    #: Likewise, by field.
+    unproved_edits: Counter[str] = field(default_factory=Counter)
+    #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
+    left_behind: list[str] = field(default_factory=list)
+    #: The steps on its objects before any were left out. Their requests were all inside a block.
+    all_steps: list[_Step] = field(default_factory=list)
+
+
+def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
+    """Change the ledger in place. Raises what `ledgers_in` reports as an invalid event."""
+    facts, skips, cleaned = ResourceFacts(), [], None
+    for event in events:
+        note = event.value["note"]
+        if note == notes.SKIP:
+            skips.append(event)
+        elif note == notes.LEFT:
+            facts.left_behind += map(str, event.value["paths"])
+        elif note == notes.CLEANED:
+            cleaned = list(map(str, event.value["paths"]))
+        elif note == notes.RACE:
+            facts.races[event.value["race"]] = event.value
+        else:
+            {notes.PLAN: facts.plan, notes.PROOF: facts.proof, notes.LIST: facts.listing}[note].update(event.value)
+    narrowing = _Narrowing(ledger, facts)
+    for event in skips:
+        narrowing.skip(event)
+    narrowing.apply()
+    if cleaned is not None:
+        facts.left_behind = cleaned
+    return facts
+
+
+class _Narrowing:
+    def __init__(self, ledger: "LedgerHistory", facts: ResourceFacts) -> None:
+        self._ledger, self._writes, self._facts = ledger, ledger.writes, facts
+        self._rows: dict[str, list[int]] = defaultdict(list)
+        for row, key in enumerate(ledger.writes.ids):
+            if key is not None:
+                self._rows[key].append(row)
+        self._steps: dict[str, list[_Step]] = defaultdict(list)
+        for step in sorted(ledger._steps, key=lambda one: one.call_ns):
+            if step.key in self._rows:
+                self._steps[step.key].append(step)
+                facts.all_steps.append(step)
+            elif step.kind != _SAW:
+                facts.foreign_edits += 1
+                self._note_stranger(step.key, step.request.partition(" ->")[0])
+        self._fields = set(facts.proof.get("fields", ()))
+        self._ignored = set(facts.proof.get("ignored_by_update", ()))
+        self._ignored_by_create = set(facts.proof.get("ignored_by_create", ()))
+        self._identities = Identities(ledger, self._fields - self._ignored_by_create)
+        #: The reasons for leaving out objects whose requests are expected to remove them.
+        self._removing = {_MOVED}
+        #: By path, the fields that are not compared; and the objects whose deletion is not required to hold.
+        self._unread: dict[str, set[str]] = defaultdict(set)
+        self._undeleted: set[str] = set()
+        #: The objects whose reads during the load are not compared.
+        self._unseen: set[str] = set()
+        #: The rows that may be absent.
+        self._optional: set[int] = set()
+        #: By request, the objects below whose paths it was sent.
+        self._below: dict[str, set[str]] = defaultdict(set)
+        #: By path, the start and the reason of each request that deleted what the object belongs to.
+        self._cascades: dict[str, list[tuple[int, str]]] = defaultdict(list)
+
+    def _note_stranger(self, key: str, request: str) -> None:
+        """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
+        last = key.rpartition("/")[2]
+        if not any(map(str.isdigit, last)) and not last.endswith(("search", "query", "filter", "count")):
+            self._facts.excuses.add(request)
+
+    def skip(self, event: Event) -> None:
+        key, what, why = (str(event.value[name]) for name in ("path", "what", "why"))
+        if event.status == FAIL:
+            why = f"{why}, but was refused"
+        elif event.value.get("removes"):
+            self._removing.add(why)
+        if what == notes.NOTHING:
+            self._facts.omissions.add(why)
+        elif what == notes.DOUBT:
+            self._facts.doubt = why
+        elif what == notes.CHILDREN:
+            end_ns = event.return_ns or LARGEST
+            for path, rows in self._rows.items():
+                if path.startswith(f"{key}/") and self._writes.call_ns[rows[0]] < end_ns:
+                    self._cascades[path].append((event.call_ns, why))
+        elif what == notes.ANY:
+            self._facts.excuses.add(why)
+        elif key not in self._rows:
+            if what == notes.OBJECT:
+                self._note_stranger(key, why)
+        elif what == notes.OBJECT:
+            self._release(key, why)
+        elif what == notes.REFERRER:
+            self._cascades[key].append((event.call_ns, why))
+        elif what == notes.BELOW:
+            self._below[why].add(key)
+            self._unseen.add(key)
+        elif what == notes.HIDDEN:
+            self._optional.update(self._rows[key])
+            self._facts.skipped["the existence", why].add(key)
+            if self._ledger.read and not (self._ledger.read.counts[key] or self._may_be_deleted(key)):
+                self._facts.released.add(key)
+        else:
+            self._leave_fields(key, why, event.value.get("fields"))
+
+    def _is_intact(self, key: str) -> bool:
+        """Return whether the final read shows the object as its acknowledged requests left it."""
+        read = self._ledger.read
+        assert read is not None
+        steps = [one for one in self._steps.get(key, ()) if one.kind != _SAW]
+        return self._agrees(key, steps, read._values.get(key), exists=bool(read.counts[key]))
+
+    def _agrees(self, key: str, steps: Sequence[_Step], shown: Values | None, *, exists: bool) -> bool:
+        """Return whether a read shows what the create and these edits have certainly left."""
+        rows = self._rows[key]
+        if len(rows) > 1 or any(one.outcome == INDETERMINATE for one in steps):
+            return False
+        done = [one for one in steps if one.outcome == ACKNOWLEDGED]
+        if any(one.kind == _DELETE for one in done):
+            return not exists
+        sent = (self._writes._values.get(rows[0]), *(one.values for one in done))
+        last = {name: digest for values in sent for name, digest in _digests(self._kept(key, values)).items()}
+        return exists and last.items() <= _digests(shown).items()
+
+    def _was_misread(self, key: str, until_ns: int) -> bool:
+        """Return whether the last read before this time contradicts edits that had all been acknowledged by then."""
+        rows, steps = self._rows[key], [one for one in self._steps.get(key, ()) if one.call_ns < until_ns]
+        if not steps or (read := steps[-1]).kind != _SAW or read.return_ns >= until_ns or len(rows) > 1:
+            return False
+        edits = [one for one in steps if one.kind != _SAW and one.outcome != REFUSED]
+        done_ns = max([self._writes.return_ns[rows[0]], *(one.return_ns for one in edits)])
+        is_excused = key in self._unseen or key in self._undeleted or rows[0] in self._optional
+        if is_excused or self._has_overlap(rows, edits) or any(one.kind == _DELETE for one in edits):
+            return False
+        if done_ns >= read.call_ns - (self._ledger.within_s or 0) * 1e9:
+            return False
+        is_absent, ignored = read.values == _ABSENT, self._facts.proof.get("ignored_by_create")
+        return is_absent if ignored else not self._agrees(key, edits, read.values, exists=not is_absent)
+
+    def _may_be_deleted(self, key: str) -> bool:
+        return any(one.kind == _DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
+
+    def _leave_fields(self, key: str, why: str, fields: Iterable[str] | None = None) -> None:
+        """Without `fields`, only the existence of an object that nobody deleted is left to check."""
+        if names := self._fields.intersection(fields or self._fields):
+            self._unread[key] |= names
+        if not fields:
+            self._undeleted.add(key)
+        if names or not fields:
+            self._facts.skipped[", ".join(sorted(names)) if fields else _ALL_EDITS, why].add(key)
+
+    def _release(self, key: str, why: str) -> None:
+        self._unread[key] |= self._fields
+        self._undeleted.add(key)
+        self._optional.update(self._rows[key])
+        self._facts.released.add(key)
+        read = self._ledger.read
+        if read and not (read.counts[key] or self._may_be_deleted(key) or why in self._removing):
+            self._facts.suspects[key] = why
+        self._facts.skipped["", why].add(key)
+
+    def _release_below(self) -> None:
+        for why, keys in self._below.items() if self._ledger.read else ():
+            differing = [key for key in keys if not self._is_intact(key)]
+            if why in self._removing or len(keys) - len(differing) < max(_MIN_INTACT, len(differing)):
+                for key in differing:
+                    is_decided = all(one.outcome != INDETERMINATE for one in self._steps.get(key, ()))
+                    if is_decided and why not in self._removing:
+                        self._facts.suspects[key] = why
+                    self._release(key, why)
+
+    def _release_cascades(self) -> None:
+        for key, requests in self._cascades.items():
+            if self._was_misread(key, min(requests)[0]):
+                self._facts.misread.append(key)
+            for why in {why for _, why in requests if why in self._removing} or {why for _, why in requests}:
+                self._release(key, why)
+
+    def apply(self) -> None:
+        self._release_cascades()
+        self._release_below()
+        ledger, proof, writes = self._ledger, self._facts.proof, self._writes
+        reuses_ids = proof.get("reuses_ids") or any(len(rows) > 1 for rows in self._rows.values())
+        moving = set(proof.get("moving", ()))
+        for key, rows in self._rows.items():
+            steps = self._steps.get(key, [])
+            if self._is_left_behind(key, rows, steps):
+                self._facts.left_behind.append(key)
+                is_done = any(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
+                if is_done and key in self._facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
+                    self._facts.suspects[key] = notes.QUERY
+            if len(rows) > 1:
+                self._check_same_id(key, rows, steps)
+            if moving and any(
+                name in moving for one in steps if one.kind == _CHANGE for name, _ in fields_of(one.values)
+            ):
+                self._release(key, _MOVED)
+            elif self._has_overlap(rows, steps):
+                self._leave_fields(key, notes.SHARED)
+            elif (identity := self._identity(key, rows, steps, reuses_ids=bool(reuses_ids))) is not Identity.SAME:
+                self._leave_successor(key, identity)
+        for row, values in list(writes._values.items()):
+            if kept := self._kept(writes.ids[row] or "", values, self._ignored_by_create):
+                writes._values[row] = kept
+            else:
+                del writes._values[row]
+        hides_reads = bool(reuses_ids) or proof.get("absent_status") in (None, 200)
+        ledger._steps = [one for key in self._steps for one in self._narrowed(key, hides_reads=hides_reads)]
+        for row in self._optional:  # a deletion that may have happened, and that no request describes
+            at_ns = writes.call_ns[row]
+            ledger._steps.append(_Step(_DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
+        if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
+            names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
+            ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
+
+    def _leave_successor(self, key: str, identity: Identity) -> None:
+        assert self._ledger.read is not None
+        shown = self._kept(key, self._ledger.read._values.get(key))
+        if identity is Identity.UNCLEAR or not (key in self._undeleted or self._identities.claim_create(shown)):
+            self._facts.unidentified.append(key)
+        self._leave_fields(key, "another object may have got the id")
+
+    def _is_left_behind(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
+        """Only the deletions since the latest create concern the object that has the id now."""
+        created_ns, read = max(self._writes.call_ns[row] for row in rows), self._ledger.read
+        outcomes = {one.outcome for one in steps if one.kind == _DELETE and one.call_ns > created_ns}
+        if not outcomes or read is None:
+            return bool(outcomes) and ACKNOWLEDGED not in outcomes
+        return read.counts[key] > 0 and self._identity(key, rows, steps, reuses_ids=True) is Identity.SAME
+
+    def _kept(self, key: str, values: Values | None, ignored: Iterable[str] = ()) -> Values:
+        names = self._fields.difference(self._unread.get(key, ()), ignored)
+        return "\t".join(f"{name}\t{token}" for name, token in fields_of(values) if name in names)
+
+    def _narrowed(self, key: str, *, hides_reads: bool) -> Iterable[_Step]:
+        """`hides_reads`: after a deletion, a read may show another object or a tombstone."""
+        steps = self._steps[key]
+        deleted_ns = min((one.call_ns for one in steps if one.kind == _DELETE), default=LARGEST)
+        is_proved = "delete" in self._facts.proof.get("operations", ())
+        for step in steps:
+            if step.kind == _DELETE:
+                self._facts.unproved_deletions += step.outcome == ACKNOWLEDGED and not is_proved
+                is_open = step.outcome == ACKNOWLEDGED and (key in self._undeleted or not is_proved)
+                yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, request="") if is_open else step
+            elif step.kind == _CHANGE:
+                if step.outcome == ACKNOWLEDGED:
+                    self._facts.unproved_edits.update(
+                        name for name, _ in fields_of(step.values) if name in self._ignored
+                    )
+                if key not in self._facts.released:
+                    yield step._replace(values=self._kept(key, step.values))
+            elif (
+                key not in self._undeleted
+                and key not in self._unseen
+                and not (hides_reads and step.return_ns > deleted_ns)
+            ):
+                yield step if step.values == _ABSENT else step._replace(values=self._kept(key, step.values))
+
+    def _has_overlap(self, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
+        """Return whether a change overlapped another edit, or the create of an object that got the same id."""
+        writes = self._writes
+        spans = [
+            (one.call_ns, one.return_ns, one.kind) for one in steps if one.kind != _SAW and one.outcome == ACKNOWLEDGED
+        ]
+        if len(rows) > 1:
+            spans += [
+                (writes.call_ns[at], writes.return_ns[at], "") for at in rows if writes.outcomes[at] == ACKNOWLEDGED
+            ]
+        any_until = change_until = 0
+        for call_ns, return_ns, kind in sorted(spans):
+            if call_ns < (any_until if kind == _CHANGE else change_until):
+                return True
+            any_until = max(any_until, return_ns)
+            change_until = max(change_until, return_ns if kind == _CHANGE else 0)
+        return False
+
+    def _check_same_id(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> None:
+        """A 201 with the id of another object shows its loss. Any other success may be an upsert."""
+        writes = self._writes
+        done = sorted((row for row in rows if writes.outcomes[row] == ACKNOWLEDGED), key=writes.return_ns.__getitem__)
+        deletions = [one.call_ns for one in steps if one.kind == _DELETE and one.outcome != REFUSED]
+        for first, second in pairwise(done):
+            if any(writes.call_ns[first] < at_ns < writes.return_ns[second] for at_ns in deletions):
+                continue
+            request = writes.requests[second] or ""
+            is_new = request.startswith("POST") and request.endswith("201")
+            if key not in self._facts.released and (not is_new or writes._values[first] == writes._values[second]):
+                self._facts.doubt = (
+                    f"two creates returned {key}; if a create is an upsert, send new names, as from text()"
+                )
+
+    def _identity(self, key: str, rows: Sequence[int], steps: Sequence[_Step], *, reuses_ids: bool) -> Identity:
+        """Only an object that the final read shows at a deleted path can be another one."""
+        read, writes = self._ledger.read, self._writes
+        deletions = sum(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
+        if read is None or not read.counts[key] or deletions < len(rows):
+            return Identity.SAME
+        sent = [self._kept(key, writes._values.get(row), self._ignored_by_create) for row in rows]
+        sent += [self._kept(key, one.values) for one in steps if one.kind == _CHANGE]
+        return self._identities.of(self._kept(key, read._values.get(key)), sent, reuses_ids=reuses_ids)

@@ -1,0 +1,1 @@
+"""Runs `@invariant` functions, and finds out whether their results can be trusted."""

@@ -1,0 +1,213 @@
+"""The HTTP client of invariants, which notices when a function draws its conclusion from an error page.
+
+Whether a 404 is the expected answer or a mistyped path shows only in what the function does with it. An error response
+therefore records how it is used: whether its status is looked at, compared with its actual value, or its body is read.
+"""
+
+import ast
+import contextlib
+import functools
+import linecache
+import sys
+from dataclasses import dataclass
+from types import FrameType
+from typing import Any, Final, cast
+from urllib.parse import urlsplit
+
+import requests
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
+from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, _Response
+from swarmproof.workloads.ledger.readers.read_trace import _redirect_target
+from swarmproof.workloads.ledger.recording.attempts import Attempt
+
+_DENIED: Final = (401, 403)
+_ABSENT: Final = (404, 410)
+_STATUS: Final = frozenset({"status_code", "ok", "reason", "raise_for_status"})
+_ROUTE: Final = frozenset({"url", "history", "is_redirect", "is_permanent_redirect", "next"})
+_BODY: Final = frozenset({"content", "text", "json", "iter_content", "iter_lines", "raw", "headers", "links"})
+#: So many different requests are kept, to be sent again.
+_REQUESTS_KEPT: Final = 20
+
+
+@dataclass
+class _Use:
+    """What a function has done with one error page."""
+
+    description: str
+    status: int
+    #: The attributes by which a function can tell that this is not the page that it asked for.
+    signs: frozenset[str]
+    #: The application has turned the client away, so a failure of the function says nothing either.
+    is_barrier: bool
+    is_expected: bool = False
+    is_examined: bool = False
+    is_asserted: bool = False
+    is_read: bool = False
+
+    def note(self, attribute: str, caller: FrameType) -> None:
+        if caller.f_globals.get("__package__") == "requests":
+            return
+        if attribute in self.signs:
+            self.is_examined = True
+            self.is_expected |= attribute not in _STATUS
+            self.is_asserted = self.is_asserted or _is_asserting(caller)
+        elif attribute in _BODY:
+            self.is_read = True
+
+    def spoils(self, *, has_held: bool) -> bool:
+        """Return whether the function's result may be due to this page, and not to the application's state."""
+        if self.is_expected:
+            return False
+        if not has_held:
+            return self.is_barrier
+        if self.is_read:
+            return True
+        if self.is_examined:  # `if response.ok:` skips the check, unless it asks whether something exists
+            return not (self.is_asserted or self.status in _ABSENT)
+        return self.status in _DENIED
+
+
+class _Status(int):
+    """A status that notes when it is found equal to a number of the script, as in `status in (401, 403)`."""
+
+    use: _Use
+
+    def __eq__(self, other: object) -> bool:
+        is_equal = int(self) == other
+        self.use.is_expected |= is_equal and not isinstance(other, _Status)
+        return is_equal
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = int.__hash__
+
+
+class _ErrorPage(_Response):
+    _use: _Use
+
+    def __getattribute__(self, name: str) -> Any:
+        value = super().__getattribute__(name)
+        if not name.startswith("_"):
+            caller = sys._getframe(1)
+            self._use.note(name, caller)
+            if name == "status_code" and name in self._use.signs and caller.f_globals.get("__package__") != "requests":
+                value = _Status(value)
+                value.use = self._use
+        return value
+
+    def __bool__(self) -> bool:
+        self._use.note("ok", sys._getframe(1))
+        return bool(vars(self)["status_code"] < 400)
+
+
+class InvariantClient(ReadClient):
+    """Until `_begin`, which is after the login, it behaves like the client of a reader."""
+
+    def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
+        super().__init__(environment, host, user)
+        self._has_begun = False
+        self._uses: list[_Use] = []
+        #: By method, URL and body: the request, and the status and content of its first response.
+        self._reads: dict[tuple[Any, ...], tuple[requests.PreparedRequest, int, bytes]] = {}
+        self._has_written = False
+
+    def _begin(self) -> None:
+        self._has_begun, self.error = True, None
+
+    def _is_error(self, status: int) -> bool:
+        return super()._is_error(status) and not (self._has_begun and status in _DENIED)
+
+    def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+        response = super()._http_request(method, url, *arguments, **options)
+        if self._has_begun:
+            if not options.get("stream"):
+                self._keep(response)
+            if use := _use_of(response):
+                self._uses.append(use)
+                cast("_ErrorPage", response)._use, response.__class__ = use, _ErrorPage
+        return response
+
+    def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
+        self._has_written |= self._has_begun and isinstance(request, requests.PreparedRequest) and _writes(request)
+        return super().send(request, *arguments, **options)
+
+    def note_protocol_call(self) -> None:
+        self._has_written |= self._has_begun  # any method may write
+
+    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+        self._has_written |= self._has_begun and writes
+
+    def _keep(self, response: requests.Response) -> None:
+        sent = (response.history or [response])[0].request
+        if not self._has_written and len(self._reads) < _REQUESTS_KEPT:
+            self._reads.setdefault((sent.method, sent.url, sent.body), (sent, response.status_code, response.content))
+
+    def _doubt(self, *, has_held: bool) -> str:
+        """Return why the function's result cannot be trusted, or ""."""
+        spoiling = next((use for use in self._uses if use.spoils(has_held=has_held)), None)
+        return spoiling.description if spoiling else ""
+
+    def _repeatable_reads(self) -> list[tuple[requests.PreparedRequest, int, bytes]]:
+        return [] if self._has_written else list(self._reads.values())
+
+    def _answers_alike(self, sent: requests.PreparedRequest, status: int, content: bytes) -> bool:
+        """Send a request again on a new connection, and return whether the response is the same."""
+        self.close()
+        with contextlib.suppress(requests.RequestException):
+            response = self.send(sent, timeout=(CONNECT_S, STALL_S))
+            return (response.status_code, response.content) == (status, content)
+        return False
+
+
+def _writes(request: requests.PreparedRequest) -> bool:
+    body = request.body.encode() if isinstance(request.body, str) else request.body or b""
+    return not isinstance(body, bytes) or Attempt(request.method or "", request.path_url, body=body).writes
+
+
+def _use_of(response: requests.Response) -> _Use | None:
+    """Return None for the page that was asked for."""
+    sent, status = (response.history or [response])[0].request, response.status_code
+    asked = sent.url or ""
+    label = redact(f"{sent.method} {urlsplit(asked).path}")
+    if status >= 400 or response.is_redirect:
+        remedy = "log in with login=, or " if status in _DENIED else ""
+        text = f"{label} returned {status}; {remedy}assert status_code == {status} if that is expected"
+        if response.is_redirect:
+            return _Use(text, status, _STATUS | _ROUTE | {"headers"}, is_barrier=False)
+        return _Use(text, status, _STATUS, is_barrier=status in _DENIED)
+    if not response.history:
+        return None
+    is_barrier = is_diverted(asked, response.url)
+    sections = {urlsplit(one).path.strip("/").partition("/")[0] for one in (asked, response.url)}
+    is_other_page = sent.method == "GET" and "html" in response.headers.get("Content-Type", "") and len(sections) > 1
+    if not (is_barrier or (is_other_page and _redirect_target(response))):
+        return None
+    text = f"{label} was redirected to {redact(urlsplit(response.url).path)}; assert the url if that is expected"
+    # The status of such a page is 200, so a function that merely checks `ok` has relied on it.
+    return _Use(text, status, _ROUTE, is_barrier, is_read=sent.method == "GET" or is_barrier)
+
+
+def _is_asserting(frame: FrameType | None) -> bool:
+    """Return whether the script is evaluating an `assert`, or the result of the invariant itself."""
+    is_result = False
+    while frame is not None and not str(frame.f_globals.get("__name__")).startswith("swarmproof.workloads.ledger."):
+        asserts, results = _deciding_lines(frame.f_code.co_filename)
+        if frame.f_lineno in asserts:
+            return True
+        is_result, frame = frame.f_lineno in results, frame.f_back
+    return is_result
+
+
+@functools.cache
+def _deciding_lines(file: str) -> tuple[set[int], set[int]]:
+    """Return the lines of a file's `assert` statements, and those of its `return` statements and lambdas."""
+    asserts, results = set[int](), set[int]()
+    with contextlib.suppress(SyntaxError, ValueError):
+        for node in ast.walk(ast.parse("".join(linecache.getlines(file)))):
+            if isinstance(node, ast.Assert | ast.Return | ast.Lambda):
+                lines = asserts if isinstance(node, ast.Assert) else results
+                lines.update(range(node.lineno, (node.end_lineno or node.lineno) + 1))
+    return asserts, results

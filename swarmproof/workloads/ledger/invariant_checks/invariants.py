@@ -1,0 +1,275 @@
+"""`@invariant`: a function of the locustfile that checks the application's state after recovery."""
+
+import contextlib
+import inspect
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from itertools import takewhile
+from typing import Any, Final, NamedTuple, TypeVar, overload
+
+import gevent
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
+from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.fleet.recording.background_errors import background_errors
+from swarmproof.load.locust_adapter.frames import is_rerun
+from swarmproof.records.durations import parse_duration_s
+from swarmproof.records.run.invariants import _BLIND, HELD, UNDECIDED, VIOLATED
+from swarmproof.records.run.run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
+from swarmproof.workloads.ledger.invariant_checks.invariant_client import InvariantClient
+from swarmproof.workloads.ledger.invariant_checks.script_state import fingerprints, has_other_effects
+from swarmproof.workloads.ledger.invariant_checks.worker_state import WorkerState
+from swarmproof.workloads.ledger.readers.read_client import (
+    RECOVERY_S,
+    ReadError,
+    check_user_class,
+    describe,
+    time_limit,
+)
+from swarmproof.workloads.ledger.readers.reading import DRAIN_S, LedgerFinalReader
+
+F = TypeVar("F", bound=Callable[..., Any])
+Login = Callable[[Any], Any]
+
+TIMEOUT_S: Final = 60.0
+_MAX_NAMED: Final = 3
+#: Reads are repeated this often on new connections, so that a load balancer shows each instance. Slow ones are repeated
+#: for so long, but at least a few times.
+_REPEATS: Final = 12
+_REPEATS_S: Final = 3.0
+_FEW_REPEATS: Final = 2
+
+
+class Invariant(NamedTuple):
+    function: Callable[..., Any]
+    takes_client: bool
+    login: Login | None
+    host: str | None
+    timeout_s: float
+    module: dict[str, Any]
+    user: type | None = None
+
+
+_DECLARED: Final[dict[str, Invariant]] = {}
+_WORKER_STATE: Final = WorkerState(lambda: {name: one.function for name, one in _DECLARED.items()})
+
+
+@overload
+def invariant(name: F) -> F: ...
+@overload
+def invariant(
+    name: str | None = None,
+    *,
+    login: Login | None = None,
+    host: str | None = None,
+    timeout: str | float = TIMEOUT_S,
+    user: type | None = None,
+) -> Callable[[F], F]: ...
+def invariant(
+    name: Any = None,
+    *,
+    login: Login | None = None,
+    host: str | None = None,
+    timeout: str | float = TIMEOUT_S,
+    user: type | None = None,
+) -> Any:
+    """Decorate a function `f(client)` or `f()` to run after the faults are healed and the ledgers are read.
+
+        @invariant("stock is never negative")
+        def stock(client):
+            assert client.get("/stock").json()["count"] >= 0
+
+    A failed assertion, or returning False, makes the verdict INVALID. Any other exception, or taking longer than
+    `timeout` (seconds, or a text such as "2m"), makes it UNKNOWN. So does reading a variable that only workers have
+    changed, an error page that the function did not expect, or a load in which every write failed. `name` defaults to
+    the function's name. A function that only reads is repeated if new connections get different responses.
+
+    `client` is a requests session for the users' host, or for `host`. `login(client)` runs first, and defaults to the
+    login of the first ledger on the same host. With TCP or WebSocket users, `client` has the methods of their client,
+    or of the class `user`. Raises TypeError or ValueError for invalid arguments.
+    """
+    module = sys._getframe(1).f_globals
+    timeout_s = parse_duration_s(timeout)
+    if not timeout_s:
+        raise ValueError("@invariant: timeout= must be more than 0")
+    if login is not None and not callable(login):
+        raise TypeError("@invariant: login= must be a function of (client)")
+    check_user_class(user)
+
+    def declare(function: F) -> F:
+        title = getattr(function, "__name__", "") if name is None or name is function else name
+        if not isinstance(title, str) or not title.strip() or not title.isprintable():
+            raise ValueError('@invariant takes a name of one line, such as @invariant("stock is constant")')
+        if title in _DECLARED and not is_rerun(_DECLARED[title].module, module):
+            raise ValueError(f"there is already an invariant named {title!r}")
+        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s, module, user)
+        READERS.add(InvariantFinalReader)
+        return function
+
+    return declare(name) if callable(name) else declare
+
+
+def _takes_client(title: str, function: Callable[..., Any]) -> bool:
+    signature = inspect.signature(function)
+    deferred = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    required = [
+        one
+        for one in signature.parameters.values()
+        if one.default is one.empty and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
+    ]
+    if any(test(function) for test in deferred) or len(required) > 1 or "self" in signature.parameters:
+        raise TypeError(f"the invariant {title!r} must be a plain function of (client) or of no arguments")
+    return bool(required) or "client" in signature.parameters
+
+
+def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
+    """Run an invariant. Returns its outcome (HELD, VIOLATED or UNDECIDED) and a message.
+
+    With HELD, a message says why other instances of the application could not be checked.
+    """
+    with _Evaluation(one, environment) as first:
+        outcome, message = first.run()
+        if outcome != HELD or not first.sees_other_answers():
+            return outcome, message
+        if not first.is_repeatable():
+            return HELD, "its responses vary, and it is not repeated because it may have side effects"
+        for number in _repetitions():
+            if number > _REPEATS // 2:  # or a balancer that takes turns could give every run the same instance
+                first.client._answers_alike(*first.client._repeatable_reads()[0])
+            with _Evaluation(one, environment) as again:
+                outcome, message = again.run(retries=False)
+                if outcome == UNDECIDED and (again.client.error or not again.has_started):
+                    return HELD, f"when it was repeated, {message}"  # such as a rate limit
+                if outcome != HELD:
+                    return outcome, f"{message} (in run {number + 1} on new connections; do the instances differ?)"
+    return HELD, ""
+
+
+def _repetitions(budget_s: float = _REPEATS_S) -> Iterator[int]:
+    deadline = time.monotonic() + budget_s
+    return takewhile(lambda number: number <= _FEW_REPEATS or time.monotonic() < deadline, range(1, _REPEATS + 1))
+
+
+class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
+    """One call of an invariant, with its own session."""
+
+    def __init__(self, one: Invariant, environment: Any) -> None:
+        self._one = one
+        self.client = InvariantClient(environment, one.host, one.user)
+        self.has_started = False
+        self._state: dict[str, str] | None = None
+
+    def __exit__(self, *_: object) -> None:
+        self.client.close()
+
+    def run(self, *, retries: bool = True) -> tuple[str, str]:
+        client = self.client
+        if retries:
+            client.retry_until = time.monotonic() + min(RECOVERY_S, self._one.timeout_s / 2)
+        try:
+            result = self._call()
+        except Exception as error:
+            if not (self.has_started and isinstance(error, AssertionError)):
+                return UNDECIDED, self._doubt(has_held=False) or describe(error)
+            outcome, message = VIOLATED, describe(error)
+        else:
+            if result is None and not __debug__:
+                return UNDECIDED, "Python runs with -O, which removes assertions"
+            if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
+                return UNDECIDED, f"it returned a value of type {type(result).__name__}; assert, or return a bool"
+            outcome, message = (HELD, "") if result is None or result else (VIOLATED, "it returned False")
+        doubt = self._doubt(has_held=outcome == HELD)
+        return (UNDECIDED, doubt) if doubt else (outcome, message)
+
+    def sees_other_answers(self) -> bool:
+        """Send the function's requests again if they only read, and return whether any response differs."""
+        try:
+            with self._time_limit():
+                for read in self.client._repeatable_reads():
+                    if not all(self.client._answers_alike(*read) for _ in self._replays()):
+                        return True
+        except ReadError:
+            return True
+        return False
+
+    def _replays(self) -> Iterator[int]:
+        return _repetitions(_REPEATS_S / len(self.client._repeatable_reads()))
+
+    def is_repeatable(self) -> bool:
+        """Return whether the call has left the script's variables alone, and had no other means of writing."""
+        with contextlib.suppress(Exception):  # the script's objects can raise anything when they are inspected
+            return self._state == fingerprints(self._one.function) and not has_other_effects(self._one.function)
+        return False
+
+    def _call(self) -> Any:
+        one, ledgers = self._one, LedgerFinalReader.ledgers.values()
+        login = one.login or next((each.login for each in ledgers if each.login and each.host == one.host), None)
+        with self._time_limit():
+            if one.takes_client:
+                if login:
+                    login(self.client)
+                with contextlib.suppress(Exception):
+                    self._state = fingerprints(one.function)
+            self.has_started = True
+            self.client._begin()
+            since_s = time.monotonic()
+            result = one.function(self.client) if one.takes_client else one.function()
+        if error := background_errors.take_since(since_s):  # from a greenlet, thread or pool
+            raise error if isinstance(error, Exception) else TimeoutError(str(error))
+        return result
+
+    def _time_limit(self) -> contextlib.AbstractContextManager[None]:
+        deadline = time.monotonic() + self._one.timeout_s
+        overdue = f"it did not finish within {self._one.timeout_s:g} s; see timeout="
+        return time_limit(lambda: overdue if time.monotonic() > deadline else "")
+
+    def _doubt(self, *, has_held: bool) -> str:
+        return describe(self.client.error) if self.client.error else self.client._doubt(has_held=has_held)
+
+
+def _listed(variables: Sequence[str]) -> str:
+    return redact(", ".join(variables[:_MAX_NAMED]))
+
+
+class InvariantFinalReader(FinalReader):
+    """Records each invariant as undecided at the start, so that one which never runs cannot be overlooked."""
+
+    kind = "invariants"
+    rank = LedgerFinalReader.rank + 1
+
+    def __init__(self, phase: FinalReadPhase) -> None:
+        super().__init__(phase)
+        self._outcomes = dict.fromkeys(_DECLARED, (UNDECIDED, "Locust ended before it had run to its end"))
+        self._record()
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        """Return the names of the invariants."""
+        return list(_DECLARED)
+
+    def read(self) -> None:
+        """Run each invariant, and record its outcome."""
+        if not LedgerFinalReader.ledgers:
+            gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
+        lost_workers = read_run_info(self.phase.run).load.lost_workers
+        for name, one in list(_DECLARED.items()):
+            self.phase.say(f"checking the invariant {name!r}")
+            before = _WORKER_STATE.take(name)
+            with WORKER_FILES.watching(one.function) as files:
+                outcome, message = evaluate(one, self.phase.environment)
+            if hidden := [*_WORKER_STATE.only_in_workers(name, before), *files]:
+                outcome, message = _BLIND, _listed(hidden)
+            elif lost_workers and outcome != UNDECIDED and (variables := _WORKER_STATE.variables_of(name)):
+                result = "it held" if outcome == HELD else f"it failed ({message})"
+                outcome, message = UNDECIDED, f"{result}, but a lost worker may have changed {_listed(variables)}"
+            self._outcomes[name] = outcome, message
+            self._record()
+
+    def _record(self) -> None:
+        entries = [
+            InvariantOutcome(name=name, outcome=how, message=text) for name, (how, text) in self._outcomes.items()
+        ]
+        update_run_info(self.phase.run, RunInfo(invariants=entries))

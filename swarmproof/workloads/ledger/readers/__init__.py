@@ -1,0 +1,1 @@
+"""Reads a ledger's entries back from the application, during the load and after it."""

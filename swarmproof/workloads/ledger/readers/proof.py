@@ -1,0 +1,179 @@
+"""Proves each reader on an acknowledged write while the load runs. Scheduled faults wait for that."""
+
+import contextlib
+import time
+from collections.abc import Sequence
+from typing import Final
+
+import gevent
+from gevent.event import Event
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
+from swarmproof.load.fleet.recording.observers import observing
+from swarmproof.records.histories.entry_values import digest_of, fields_of
+from swarmproof.records.histories.events import EventLog, RecordedEvent
+from swarmproof.records.histories.ledgers import LedgerLog
+from swarmproof.records.histories.operations import OK, HistoryError
+from swarmproof.records.run.faults import read_faults
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
+from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
+from swarmproof.workloads.ledger.readers.read_writes import Write, writes_of
+from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
+
+#: Faults wait this long plus `within`, and at most for half of the run time.
+HOLD_S: Final = 10.0
+#: The users wait this long for the lists of existing rows.
+BASELINE_S: Final = 1.0
+#: A call in progress at the end of the load may finish: interrupting it could break a connection that it shares.
+GRACE_S: Final = 5.0
+_CANDIDATES: Final = 500
+_LOOKUPS: Final = 3
+_BACKOFF: Final = 1.3
+
+
+def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot) -> str:
+    """For a read that found none of these writes."""
+    if not acknowledged:
+        return "no write was acknowledged"
+    text = f"the reader found no acknowledged write, such as {acknowledged[0].key!r}"
+    if snapshot.stored:
+        return (
+            f"{text}; lookup= returned {redact(repr(next(iter(snapshot.stored.values())))):.60}, which is not its ref"
+        )
+    if snapshot.first_rows:
+        return (
+            f"{text}, among {snapshot.rows} values such as {redact(repr(snapshot.first_rows[0])):.60}; "
+            "it must return the refs, or the ids given to ref.assign(), from every page"
+        )
+    return text
+
+
+class Proof:
+    """All calls of readers before the end of the load. They run one at a time, as they may share a connection."""
+
+    def __init__(self, phase: FinalReadPhase, readers: Sequence[Reader], log: EventLog) -> None:
+        self._phase, self._readers, self._log = phase, readers, log
+        self._problems: dict[Reader, str] = {}
+        self._stopped, self._has_baseline = Event(), Event()
+        run_time_s = getattr(phase.environment.parsed_options, "run_time", None) or float("inf")
+        hold_s = min(HOLD_S + max(reader.ledger.within_s or 0 for reader in readers), run_time_s / 2)
+        self._hold_until = time.monotonic() + hold_s
+        phase.hold_faults("a ledger's reader had not yet found a write", hold_s)
+        baseline_s = min(BASELINE_S, run_time_s / 4)
+        gevent.get_hub().loop.update_now()
+        self._greenlet = gevent.spawn(self._run, time.monotonic() + baseline_s)
+        self._has_baseline.wait(baseline_s)
+
+    def stop(self) -> None:
+        self._stopped.set()
+        self._greenlet.join(GRACE_S)
+        self._greenlet.kill(timeout=GRACE_S)
+
+    @observing()
+    def _run(self, baseline_until: float) -> None:
+        lists = [reader for reader in self._readers if reader.ledger.read is not None]
+        for reader in lists:
+            with contextlib.suppress(Exception):  # the proof reports it
+                if time.monotonic() < baseline_until:
+                    reader.read_baseline(baseline_until)
+        self._has_baseline.set()
+        pending = list(self._readers)
+        pause_s = 0.2
+        while pending and time.monotonic() < self._hold_until and self._pause(pause_s):
+            pending = self._prove_all(pending)
+            pause_s = min(pause_s * _BACKOFF, 1.0)
+        self._phase.hold_faults("")
+        for reader in pending:
+            if problem := self._problems.get(reader):
+                self._phase.say(f"ledger {reader.ledger.name}: the reader is not proved yet: {problem}")
+        pause_s = 1.0
+        while (pending or lists) and self._pause(pause_s):
+            lists = [reader for reader in lists if reader in pending or (reader.is_proved and self._sample(reader))]
+            pending = self._prove_all(pending)
+            pause_s *= _BACKOFF
+
+    def _pause(self, seconds: float) -> bool:
+        """Whether the load still runs afterwards."""
+        return not (self._stopped.wait(seconds) or self._phase.load_has_ended)
+
+    def _prove_all(self, readers: list[Reader]) -> list[Reader]:
+        """Returns those that need another attempt."""
+        edited: dict[str, dict[str, RecordedEvent]] = {}
+        try:
+            origins = {one.origin for one in readers}
+            writes = writes_of(self._phase.run, origins, max_acknowledged=_CANDIDATES, edited=edited)
+        except HistoryError:  # the final read reports it
+            return []
+        for name, events in edited.items():  # a script may only change entries that were there before
+            changes = (one for one in events.values() if one.value[1] is not None)
+            writes[name] = writes[name] or [
+                Write(one.value[0], None, one.status, one.call_ns, one.value[1]) for one in changes
+            ]
+        return [reader for reader in readers if not self._prove(reader, writes[reader.origin])]
+
+    def _prove(self, reader: Reader, writes: list[Write]) -> bool:
+        """Whether no further attempt is needed."""
+        if reader.ledger._driver is not None:
+            return bool(reader.ledger._driver.prove(reader))
+        writes = [write for write in writes if write.status == OK]
+        reader._fields.update(name for write in writes for name, _ in fields_of(write.values))
+        if reader.ledger.lookup is None:
+            return self._try(reader, writes)
+        writes = list({one[:2]: one for one in writes[:_LOOKUPS] + writes[-_LOOKUPS:]}.values())
+        is_done = self._try(reader, writes)
+        if not reader.is_proved and any(write.server_id is not None for write in writes):
+            # The ids may be meant for another ledger, or for the script.
+            with contextlib.suppress(Exception):
+                reader.answers.clear()
+                snapshot = self._read(reader, without_ids := [write._replace(server_id=None) for write in writes])
+                reader._ignores_ids = self._accept(reader, without_ids, snapshot)
+        return is_done or reader.is_proved
+
+    def _try(self, reader: Reader, writes: list[Write]) -> bool:
+        reader.answers.clear()
+        try:
+            snapshot = self._read(reader, writes) if writes else Snapshot()
+        except BrokenReader as error:
+            self._phase.say(f"ledger {reader.ledger.name}: {describe(error)}")
+            return True
+        except Exception as error:
+            self._problems[reader] = describe(error)
+            return False
+        if not self._accept(reader, writes, snapshot):
+            self._problems[reader] = why_unproved(writes, snapshot)
+            reader.close()  # its login may have come before the account existed
+        return reader.is_proved
+
+    def _accept(self, reader: Reader, writes: list[Write], snapshot: Snapshot) -> bool:
+        """Record the proof, if the read has found one of the writes."""
+        name = reader.ledger.name
+        if write := next(filter(snapshot.has, writes), None):
+            reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
+            for one in writes:
+                shown = dict(fields_of(snapshot._values.get(one.key, snapshot._values.get(one.ref))))
+                same = (
+                    field
+                    for field, token in fields_of(one.values)
+                    if digest_of(shown.get(field, "")) == digest_of(token)
+                )
+                reader._proved_fields.update(same)
+            LedgerLog(self._log, name).proof(write.ref)
+            self._phase.say(f"ledger {name}: the reader found an acknowledged write")
+        return reader.is_proved
+
+    def _sample(self, reader: Reader) -> bool:
+        """Note how a list grows, which reveals a page limit. Returns whether it is still short enough for that."""
+        with contextlib.suppress(Exception):  # only the final read has to succeed
+            if reader.samples and all(fault.healed_ns or fault.error for fault in read_faults(self._phase.run)):
+                return self._read(reader, []).rows <= MAX_SAMPLED_ROWS
+        return bool(reader.samples)
+
+    def _read(self, reader: Reader, writes: Sequence[Write]) -> Snapshot:
+        at_ns = time.monotonic_ns()
+        snapshot = reader.read(writes, until_found=True)
+        if snapshot.rows <= MAX_SAMPLED_ROWS:
+            doubt = reader.trace.why_incomplete(reader.usual_redirects, is_list=True)
+            pages = 0 if doubt or reader.ledger.read is None else max(1, reader.trace.responses)
+            reader.samples.append(Sample(at_ns, snapshot.rows, frozenset(snapshot.first_rows), pages))
+        return snapshot

@@ -1,0 +1,275 @@
+"""The client of readers and invariants, and the time limits on their code."""
+
+import contextlib
+import functools
+import signal
+import sysconfig
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+import gevent
+import locust  # noqa: F401  (it must patch ssl before requests imports it)
+import requests
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.recording.observers import observing
+from swarmproof.workloads.ledger.readers.read_trace import Trace
+
+#: For one request, and for a reader that neither gets a response nor yields a value.
+STALL_S: Final = 30.0
+CONNECT_S: Final = 5.0
+#: For how long errors are retried after the load, while the application recovers.
+RECOVERY_S: Final = 20.0
+RETRY_S: Final = 0.5
+
+PROTOCOL_SCHEMES: Final = ("ws://", "wss://", "tcp://", "tls://")
+
+_DENIED: Final = (401, 403, 407)
+_BUSY: Final = (408, 429)
+_MAX_MESSAGE: Final = 400
+_LIBRARIES: Final = (sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"), str(Path(__file__).parents[3]))
+
+
+class ReadError(Exception):
+    """The application gave no usable answer. A later attempt may succeed."""
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class BrokenReader(Exception):
+    """The user's function has to be changed; retrying is pointless."""
+
+
+class _Overdue(BaseException):
+    """Not an Exception, which a retry loop in the user's code would catch."""
+
+
+class _Response(requests.Response):
+    """Accepts the calls of a `catch_response` block, so that users and readers can share a login function."""
+
+    def success(self) -> None:
+        """There are no statistics to update."""
+
+    def failure(self, reason: object) -> None:
+        raise ReadError(str(reason))
+
+
+def _use_prior_knowledge(session: requests.Session, url: str) -> None:
+    """Reach this host as users with `http2 = True` do. With TLS, a server can offer HTTP/1.1 beside it."""
+    if url.lower().startswith("http://"):
+        from swarmproof.users.http.requests_adapter import Http2Adapter  # importing it adds command-line options
+
+        session.mount(f"http://{urlsplit(url).netloc.rpartition('@')[2]}/", Http2Adapter())
+
+
+def has_call_client(user_class: Any) -> bool:
+    """Whether its client is a `CallClient`. Importing that class would add command-line options."""
+    return hasattr(getattr(user_class, "client_class", None), "serve_reader")
+
+
+def check_user_class(user: object) -> None:
+    """Raise TypeError for an invalid `user=`."""
+    if user is not None and not (isinstance(user, type) and has_call_client(user)):
+        raise TypeError("user= takes a TCP or WebSocket user class, such as a subclass of JsonRpcUser")
+
+
+class ReadClient(requests.Session):
+    """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence.
+
+    It also has the methods of the client of the test's TCP or WebSocket users, or of the class `user`.
+    """
+
+    def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
+        super().__init__()
+        users = environment.user_classes
+        hosts = {str(one).rstrip("/") for one in [host or environment.host] if one}
+        hosts = hosts or {user.host.rstrip("/") for user in users if str(user.host).startswith("http")}
+        self.base_url = hosts.pop() if len(hosts) == 1 else ""
+        self.trust_env = False  # as in Locust's clients
+        if host is None and any(getattr(user, "insecure", False) for user in users):
+            self.verify = False
+        for user_class in users:
+            if getattr(user_class, "http2", False) is True:
+                _use_prior_knowledge(self, str(environment.host or user_class.host))
+        #: The last error, even if the user's code caught it.
+        self.error: ReadError | None = None
+        self.last_response: requests.Response | None = None
+        self.trace = Trace()
+        self.active_at = time.monotonic()
+        #: For lookups: 404 and 410 are the only error statuses that mean absence.
+        self.is_strict = False
+        #: For invariants, which are not run again after an error: until then GET and HEAD are retried.
+        self.retry_until = 0.0
+        self._environment, self._host = environment, host
+        self._grpc: Any = None
+        self.protocol_users: list[Any] = [user] if user else list(filter(has_call_client, users))
+        #: The client of one of those, once the script has used it.
+        self.protocol: Any = None
+        #: Its user outlives a connection, because `on_connect` may resume from what the last one has received.
+        self.protocol_user: Any = None
+
+    def __getattr__(self, name: str) -> Any:
+        if name == "last_failure" and self.protocol is not None:
+            return self.protocol.last_failure
+        if name.startswith("_") or not self._users_with(name):
+            raise AttributeError(f"the client has no attribute {name!r}")
+        return self._protocol_method(name)
+
+    def _users_with(self, method: str) -> list[Any]:
+        return [user for user in vars(self).get("protocol_users", ()) if hasattr(user.client_class, method)]
+
+    def _protocol_method(self, name: str) -> Any:
+        if self.protocol is None:
+            from swarmproof.workloads.ledger.readers.protocol_client import open_client
+
+            users = self._users_with(name)
+            schemes = (*PROTOCOL_SCHEMES, *(f"{scheme}://" for user in users for scheme in user.schemes))
+            host = self._host if str(self._host).startswith(schemes) else None
+            self.protocol = open_client(self, self._environment, users, host)
+        return getattr(self.protocol, name)
+
+    def note_protocol_call(self) -> None:
+        """A request of the users' protocol has succeeded."""
+        self.active_at = time.monotonic()
+        self.trace.responses += 1
+
+    def close_protocol(self) -> None:
+        """The next call connects again, and runs `on_connect`."""
+        protocol, self.protocol = self.protocol, None
+        if protocol is not None:
+            protocol.connection.close(0)
+
+    @functools.cached_property
+    def channel(self) -> Any:
+        """A `grpc.Channel` to the users' gRPC host, or to `host`. A login may replace it with an intercepted one."""
+        return self._own_channel()
+
+    def expect_status(self, *codes: Any) -> Any:
+        """As `GrpcUser.expect_status`: in this block, these statuses are answers and not errors."""
+        return self._own_channel().expect_status(*codes)
+
+    def _own_channel(self) -> Any:
+        if self._grpc is None:
+            from swarmproof.workloads.ledger.recording.grpc import read_channel
+
+            self._grpc = read_channel(self, self._environment, self._host)
+        return self._grpc
+
+    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+        """A call on `channel` has been answered, or its stream has begun."""
+        self.active_at = time.monotonic()
+        self.trace.responses += 1
+
+    def close(self) -> None:
+        super().close()
+        self.close_protocol()
+        if self._grpc is not None:
+            self._grpc.disconnect()
+
+    def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
+        """Send a prepared HTTP request, or a message of the users' protocol."""
+        if isinstance(request, requests.PreparedRequest) or not self._users_with("send"):
+            return super().send(request, *arguments, **options)
+        return self._protocol_method("send")(request, *arguments, **options)
+
+    def request(self, method: Any, url: Any = None, *arguments: Any, **options: Any) -> Any:
+        """Send an HTTP request if there is a URL, and otherwise a request of the users' protocol."""
+        is_http = url is not None and ("/" in str(url) or self.base_url.startswith("http"))
+        if is_http or not self._users_with("request"):
+            return self._http_request(method, url, *arguments, **options)
+        return self._protocol_method("request")(method, *([] if url is None else [url]), *arguments, **options)
+
+    def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+        for locust_only in ("name", "catch_response", "context"):
+            options.pop(locust_only, None)
+        options.setdefault("timeout", (CONNECT_S, STALL_S))
+        method, url = method.upper(), str(url)
+        label = f"{method} {url.partition('?')[0]}"
+        if not url.lower().startswith(("http://", "https://")):
+            if not self.base_url.startswith("http"):
+                raise BrokenReader(f"{label}: the users have no single HTTP host; pass host= or use a full URL")
+            url = f"{self.base_url}/{url.removeprefix('/')}"
+        while True:
+            try:
+                response = super().request(method, url, *arguments, **options)
+            except requests.RequestException as cause:
+                error = ReadError(f"{label} failed: {type(cause).__name__}")
+            else:
+                response.__class__ = _Response
+                self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
+                self.trace.add(response, is_streamed=bool(options.get("stream")))
+                if not self._is_error(status):
+                    return response
+                hint = "; log in with login=" if status in _DENIED else ""
+                error = ReadError(f"{label} returned {status}{hint}", status)
+            if method not in ("GET", "HEAD") or error.status in _DENIED or time.monotonic() >= self.retry_until:
+                self.error = error
+                raise error
+            gevent.sleep(RETRY_S)
+
+    def _is_error(self, status: int) -> bool:
+        if self.is_strict:
+            return status >= 400 and status not in (404, 410)
+        return status >= 500 or status in (*_DENIED, *_BUSY)
+
+    def raise_caught_error(self) -> None:
+        if self.error is not None:
+            raise self.error
+
+
+@contextlib.contextmanager
+def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
+    """Interrupt the block with ReadError once `why_overdue` returns a reason, even if it never yields to gevent.
+
+    The block's connections are an observer's.
+    """
+    caller = gevent.getcurrent()
+
+    def watch() -> None:
+        while True:
+            gevent.sleep(RETRY_S)
+            if why := why_overdue():
+                gevent.kill(caller, _Overdue(why))
+
+    def on_cpu_time(*_: Any) -> None:
+        if gevent.getcurrent() is caller and (why := why_overdue()):
+            raise _Overdue(why)
+
+    watcher = gevent.spawn(watch)
+    # Windows has no such timer: there, only a block that yields is interrupted.
+    owns_timer = hasattr(signal, "SIGVTALRM") and signal.getsignal(signal.SIGVTALRM) in (signal.SIG_DFL, signal.SIG_IGN)
+    if owns_timer:
+        signal.signal(signal.SIGVTALRM, on_cpu_time)
+        signal.setitimer(signal.ITIMER_VIRTUAL, 1, 1)
+    try:
+        try:
+            with observing():
+                yield
+        finally:
+            if owns_timer:
+                signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+                signal.signal(signal.SIGVTALRM, signal.SIG_IGN)
+            watcher.kill()
+    except _Overdue as overdue:
+        raise ReadError(str(overdue)) from None
+    except (SystemExit, gevent.Timeout) as error:  # from the user's code, and no Exception either
+        raise ReadError(describe(error)) from None
+
+
+def describe(error: BaseException) -> str:
+    """One line without secrets, with the place in the user's code."""
+    text = " ".join(redact(str(error)).split())[:_MAX_MESSAGE]
+    if isinstance(error, ReadError | BrokenReader):
+        return text
+    frames = traceback.extract_tb(error.__traceback__)
+    own = [frame for frame in frames if frame.filename.endswith(".py") and not frame.filename.startswith(_LIBRARIES)]
+    place = f" ({Path(own[-1].filename).name}:{own[-1].lineno})" if own else ""
+    if isinstance(error, AssertionError):
+        return (text or redact((own and own[-1].line) or "an assertion failed")) + place
+    return f"{type(error).__name__}: {text}{place}"

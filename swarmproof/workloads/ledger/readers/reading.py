@@ -1,0 +1,419 @@
+"""The final read of the ledgers: each is polled until its result is settled, and what the reads showed is recorded."""
+
+import functools
+import time
+from collections.abc import Collection, Sequence
+from itertools import chain
+from typing import TYPE_CHECKING, ClassVar, Final
+
+import gevent
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.fleet.recording.observers import bypass_faults
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.ledgers import LedgerLog, Reading
+from swarmproof.records.histories.operations import OK
+from swarmproof.records.run.faults import read_faults
+from swarmproof.workloads.ledger.checking.lateness import Lateness
+from swarmproof.workloads.ledger.readers.expectations import Expectations, ValueSeries, writes_and_expectations
+from swarmproof.workloads.ledger.readers.proof import Proof, why_unproved
+from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, describe
+from swarmproof.workloads.ledger.readers.read_pages import why_truncated
+from swarmproof.workloads.ledger.readers.read_series import ReadSeries
+from swarmproof.workloads.ledger.readers.read_writes import _GENERATED_REF, Write, _own_prefixes
+from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
+from swarmproof.workloads.ledger.recording.untracked import successes
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.ledger.ledger import Ledger
+
+PROCESS: Final = "ledger-reads"
+POLL_S: Final = 0.5
+PROGRESS_EVERY_S: Final = 5.0
+#: For how long a result must not change: when writes are missing, when requests may still be queued, and otherwise.
+CONFIRM_S: Final = 3.0
+DRAIN_S: Final = 1.5
+_QUIET_S: Final = 0.4
+#: For how long a result may keep changing without `within`.
+SETTLE_S: Final = 30.0
+#: The time for retries if the reader has never worked.
+UNPROVED_S: Final = 3.0
+#: With more writes than this, only so many of the lookups that found their write are repeated until `within` ends.
+MAX_REPEATED_LOOKUPS: Final = 200
+#: A complete result is read this often in a row, so that a load balancer shows each instance. All ledgers together
+#: use the pause between two polls for that. A slow list may take longer, for a few reads.
+_REPEATS: Final = 12
+_FEW_REPEATS: Final = 3
+_SLOW_REPEATS_S: Final = 1.5
+#: After the deadline, so many further reads show whether what is missing is lost, or only absent from a stale copy.
+_CONFIRMING_READS: Final = 3
+_EXAMPLES: Final = 3
+#: Messages about concurrent writes may overtake each other by so much.
+_REORDERED_NS: Final = 50_000_000
+
+
+class FinalRead:
+    """The state of polling one ledger. `parent` is that of the ledger which it follows."""
+
+    def __init__(
+        self,
+        reader: Reader,
+        writes: Sequence[Write],
+        parent: "FinalRead | None",
+        faults_ns: Sequence[int],
+        expected: Expectations | None = None,
+    ) -> None:
+        self._edits = expected or Expectations()
+        reader._fields = self._edits.fields
+        if reader._listener is None:  # a deletion takes back no message
+            writes = self._edits.applied_to(writes)
+        self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
+        self._writes = writes
+        if reader._ignores_ids:
+            self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(writes)}.values())[::-1]
+        self.snapshot = Snapshot()
+        self.error = ""
+        #: Settled: no further read is needed. Closed: none is allowed, because it failed or its time is up.
+        self.is_settled = self.is_closed = False
+        self._within_s = reader.ledger.within_s or 0.0
+        self._expected: list[Write] = []
+        self._missing = 0
+        self._series = ReadSeries()
+        self._values = ValueSeries(self._edits, self._writes, with_deletions=not parent or reader.ledger._has_values)
+        self._lateness = Lateness(reader.ledger)
+        for sample in (one for one in reader.samples if one.pages):
+            self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
+        self._most_rows = reader.baseline_rows or 0
+        #: The keys that some read lacked, and how many reads in a row have had the present result.
+        self._lacked: set[str] = set()
+        self._agreeing = self._reads_past_deadline = 0
+        self._may_repeat = True
+        self._first_at = self._last_at = self._changed_at = self._failing_since = self._deadline = 0.0
+        self._may_be_queued = bool(faults_ns) or any(write.status != OK for write in writes)
+        reader.answers.clear()
+        reader.close()
+
+    def poll(self) -> None:
+        began = time.monotonic()
+        if not self.error:
+            self._forget_answers(began)
+        answered = len(self.reader.answers)
+        try:
+            snapshot = self.reader.read(self._writes)
+        except Exception as error:
+            if len(self.reader.answers) > answered:
+                self._failing_since = time.monotonic()
+            elif not self.error:
+                self._failing_since = began
+            self.error = describe(error)
+            self._may_repeat &= not self._agreeing  # the repetitions may have met a rate limit
+            patience_s = max(RECOVERY_S, self._within_s) if self.reader.is_proved else UNPROVED_S
+            is_hopeless = isinstance(error, BrokenReader) or time.monotonic() - self._failing_since > patience_s
+            self.is_settled = self.is_closed = is_hopeless
+        else:
+            self._accept(snapshot, began)
+
+    def _poll_repeatedly(self, budget_s: float) -> None:
+        """Poll, and repeat that at once if nothing is missing: another instance may give another answer."""
+        began = time.monotonic()
+        self.poll()
+        for _ in range(_REPEATS):
+            if self.error or self._missing or not (self._expected and self._may_repeat) or self._agreeing >= _REPEATS:
+                return
+            is_short = self._agreeing <= _FEW_REPEATS and self.reader.ledger.read is not None
+            if time.monotonic() - began > (_SLOW_REPEATS_S if is_short else budget_s):
+                return
+            self.poll()
+
+    def _forget_answers(self, now: float) -> None:
+        answers = self.reader.answers
+        is_last = bool(self._within_s) and self._last_at < self._deadline <= now and self.snapshot.shows_duplicates
+        if is_last or len(self._writes) <= MAX_REPEATED_LOOKUPS:
+            answers.clear()
+        if not answers:
+            return
+        behind = {write.key for write in self._values.behind}
+        found = [
+            one.key for one in self._writes if one.status == OK and self.snapshot.has(one) and one.key not in behind
+        ]
+        # A stale instance is most likely to lack the newest writes, and those that some read has lacked.
+        suspects = [key for key in found if key in self._lacked] or found
+        half = MAX_REPEATED_LOOKUPS // 2
+        for key in answers.keys() - set(found).difference(suspects[-half:], found[:: len(found) // half + 1]):
+            del answers[key]
+
+    def _accept(self, snapshot: Snapshot, began: float) -> None:
+        parent, reader = self._parent, self.reader
+        is_list = reader.ledger.read is not None
+        self._most_rows = max(self._most_rows, snapshot.rows)
+        if not is_list:
+            self._lacked.update(write.key for write in self._writes if not snapshot.has(write))
+        if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
+            pages = max(1, reader.trace.responses) if is_list else 1
+            snapshot = self._series.add(snapshot, pages)
+            self._values.add(snapshot)
+            if is_list or not self.error:  # after a failed read, some lookups are older
+                self._lateness.add(int(began * 1e9), (one for one in self._writes if not snapshot.has(one)), pages)
+        expected = list(filter(self._is_required, self._writes))
+        if not self._first_at or len(expected) > len(self._expected):
+            self._deadline = began + (self._within_s or SETTLE_S)
+        is_first, self._first_at = not self._first_at, self._first_at or began
+        if is_first or snapshot != self.snapshot or expected != self._expected:
+            self._changed_at, self._agreeing = began, 0
+        self._agreeing += 1
+        self.snapshot, self.error, self._expected, self._last_at = snapshot, "", expected, began
+        self._missing = sum(not snapshot.has(write) for write in expected)
+        has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
+        self._reads_past_deadline = self._reads_past_deadline + 1 if began >= self._deadline else 0
+        may_be_stale = self._missing and self._series.has_disagreed and self._reads_past_deadline <= _CONFIRMING_READS
+        if has_orphans and parent and began < parent._deadline and parent._within_s:
+            self.is_settled = False  # their entries in the other ledger may still arrive
+        elif began >= self._deadline and not may_be_stale:
+            self.is_settled, self.is_closed = True, is_behind
+        elif self._within_s and (
+            is_behind or has_orphans or (expected and self._faults_ns and snapshot.shows_duplicates)
+        ):
+            self.is_settled = False  # after a fault, a job may be delivered again long after all are done
+        else:
+            quiet_s = CONFIRM_S if is_behind or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
+            self.is_settled = began - self._changed_at > quiet_s
+
+    def _is_required(self, write: Write) -> bool:
+        if self._parent is None or write.ref in self._edits.optional:
+            return write.status == OK
+        return self._parent._has(write)
+
+    def _has(self, write: Write) -> bool:
+        """Return whether the latest read shows a write of a follower, which may know it by its ref alone."""
+        return self.snapshot.has(self._by_ref.get(write.ref, write) if write.server_id is None else write)
+
+    @functools.cached_property
+    def _by_ref(self) -> dict[str, Write]:
+        return {one.ref: one for one in reversed(self._writes)}
+
+    def _has_orphans(self) -> bool:
+        """Return whether a follower has an entry whose write the other ledger lacks, and could show."""
+        if self._parent is None:
+            return False
+        leader, writes = self._parent.snapshot, self._parent._writes
+        uses_ids = any(one.server_id in leader.found or one.server_id in leader.stored for one in writes)
+        kept = (one for one in writes if one.ref not in self._edits.optional)
+        visible = (one for one in kept if one.server_id is not None or not uses_ids)
+        return any(self.snapshot.has(one) and not leader.has(one) for one in visible)
+
+    def progress(self) -> str:
+        if self.error:
+            return f"no final read: {self.error}" if self.is_settled else f"retrying the final read: {self.error}"
+        text = f"found {len(self._expected) - self._missing} of {len(self._expected)} required writes"
+        if behind := len(self._values.behind):
+            text += f", and {behind} not as last edited"
+        if self.is_settled:
+            return f"final read {text}"
+        if not self._within_s:
+            return f"{text}; reading again"
+        left = f"{max(self._deadline - time.monotonic(), 0):.0f} s"
+        return (
+            f"{text}; waiting up to {left}"
+            if self._missing or behind
+            else f"{text}; watching for duplicates for up to {left}"
+        )
+
+    def record(self, log: LedgerLog, number: int) -> None:
+        snapshot = self.snapshot
+        if old := (self.reader.baseline & snapshot.found.keys()) - {one.ref for one in self._edits.adopted}:
+            self.error = (
+                f"the reader listed {len(old)} of this test's refs or ids, such as {redact(repr(min(old))):.60}, "
+                "before the load began, so old rows cannot be told from new ones; use the refs that write() generates"
+            )
+        if not self.reader.is_proved:  # a short test may end before the proof
+            edited = [one for one in self._writes if one.ref in self._edits.optional]
+            listed = (one for one in self._edits.adopted if one.ref in self.reader.baseline)
+            if write := next(chain(filter(snapshot.has, [*self._expected, *edited]), listed), None):
+                log.proof(write.ref)
+            elif edited and not (self._expected or self.error):
+                log.proof(
+                    None,
+                    error=f"it found no entry before all had been deleted, among {snapshot.rows} values; keep some",
+                )
+            else:
+                log.proof(None, error=self.error or why_unproved(self._expected, snapshot))
+        if self.error:
+            log.fail_read(number, self.error)
+            return
+        is_lookup = self.reader.ledger.lookup is not None
+        how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, self._doubt())
+        how = self._with_findings(how)._replace(edit_requests=successes(self.reader._environment.stats))
+        log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored, values=snapshot._values)
+
+    def _with_findings(self, how: Reading) -> Reading:
+        """Add what only the reader knows: how the reads differed, and the rows that belong to no write."""
+        series, snapshot, old_rows = self._series, self.snapshot, self.reader.baseline_rows
+        required = series.vanished & {value for write in self._expected for value in (write.ref, write.key)}
+        deleted = (one for one in self._writes if one.ref in self._edits.optional)
+        others = series.vanished - required - {value for write in deleted for value in (write.ref, write.key)}
+        if self._parent and self._within_s:  # undoing half-done work, such as by a refund, is work too
+            others &= series.returned
+        unsteady = (others | series.unsteady) - required
+        unwritten = set(filter(_GENERATED_REF.fullmatch, snapshot.lookalikes))
+        return how._replace(
+            reads=series.reads,
+            sizes=list(series.sizes) if required or unsteady else (),
+            vanished=_counted(required),
+            unsteady=_counted(unsteady),
+            unwritten=_counted(unwritten),
+            altered=_counted(snapshot.lookalikes - unwritten),
+            foreign=0 if old_rows is None else max(0, snapshot.foreign_rows - len(snapshot.lookalikes) - old_rows),
+            unmatched=None if how.lookup else snapshot.foreign_rows,
+            has_baseline=old_rows is not None,
+            late=() if series.vanished else self._lateness.findings(snapshot.has),  # a stale copy proves no delay
+            ignores_ids=self.reader._ignores_ids,
+            has_values=self.reader.ledger._has_values,
+            proved_fields=sorted(self.reader._proved_fields),
+            listed_before=[one.ref for one in self._edits.adopted if one.ref in self.reader.baseline],
+            reverted=_counted(self._values.reverted),
+            reconnections=self.reader._listener.reconnections if self.reader._listener else None,
+        )
+
+    def _doubt(self) -> str:
+        reader = self.reader
+        is_list = reader.ledger.read is not None
+        duplicates = [value for value, copies in self.snapshot.found.items() if copies > 1]
+        if is_list and (why := reader.trace.why_repeated(duplicates)):
+            return why
+        if not self._missing:
+            return self._why_still_changing() if self._values.behind else ""
+        if reader._listener:
+            last_ns = max(one.at_ns for one in self._expected if not self.snapshot.has(one))
+            return reader._listener.why_missed(last_ns - _REORDERED_NS)
+        if why := reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
+            return why
+        if why := self._why_still_changing() or self._why_cut_off():
+            return why
+        if self._first_at < self._changed_at == self._last_at:
+            return ""  # a list that still grows has reached no limit
+        return why_truncated(
+            self._expected,
+            self.snapshot.found,
+            self.snapshot.rows,
+            samples=self.reader.samples,
+            faults_ns=self._faults_ns,
+            next_page=self.snapshot.next_page,
+            old_rows=sum(value in reader.baseline for value in self.snapshot.first_rows),
+            within_ns=int(self._within_s * 1e9),
+            most_rows=self._most_rows,
+            is_whole=self.snapshot.is_whole,
+            has_deletions=bool(self._edits.optional),
+        )
+
+    def _why_still_changing(self) -> str:
+        if self._first_at < self._changed_at > self._last_at - CONFIRM_S and not self._within_s:
+            return f"the result was still changing after {SETTLE_S:g} s; set within= if the work is asynchronous"
+        return ""
+
+    def _why_cut_off(self) -> str:
+        """Recognize a list that a user fills, and so begins and ends with the load."""
+        is_fixed = self._changed_at == self._first_at and not self.reader.trace.responses
+        if not (self._parent and self._within_s and is_fixed) or self._faults_ns:
+            return ""
+        missing = [one.at_ns for one in self._expected if not self.snapshot.has(one)]
+        arrived = [one.at_ns for one in self._expected if self.snapshot.has(one)]
+        if not arrived:
+            return ""
+        ended_ns = max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS)
+        if max(missing) < ended_ns or any(min(arrived) + _REORDERED_NS < at_ns < ended_ns for at_ns in missing):
+            return ""
+        return "the last writes are missing, and none arrived after the load; if a user receives them, use listen="
+
+
+def _counted(values: Collection[str]) -> list[int | str]:
+    return [len(values), *(redact(value)[:60] for value in sorted(values)[:_EXAMPLES])] if values else []
+
+
+class LedgerFinalReader(FinalReader):
+    """Declares, proves and reads all ledgers."""
+
+    kind = "ledgers"
+    ledgers: ClassVar[dict[str, "Ledger"]] = {}
+    #: The log of the current test, until its final read has ended.
+    _open_log: ClassVar[EventLog | None] = None
+
+    def __init__(self, phase: FinalReadPhase) -> None:
+        super().__init__(phase)
+        self._log = EventLog(phase.run.events_dir / f"{PROCESS}.msgpack", PROCESS)
+        bypass_faults(phase.run.nodes_dir)
+        self._readers = {name: Reader(ledger, phase.environment) for name, ledger in self.ledgers.items()}
+        for name, ledger in self.ledgers.items():
+            follows = ledger.follows.name if ledger.follows else None
+            LedgerLog(self._log, name).declare(within_s=ledger.within_s, follows=follows)
+        LedgerFinalReader._open_log = self._log
+        self._listeners = [one._listener for one in self._readers.values() if one._listener]
+        gevent.joinall([gevent.spawn(one.wait_until_connected) for one in self._listeners])
+        self._proof = Proof(phase, list(self._readers.values()), self._log)
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        """Return the names of the ledgers."""
+        return list(cls.ledgers)
+
+    @classmethod
+    def _log_of(cls, name: str) -> LedgerLog | None:
+        return LedgerLog(cls._open_log, name) if cls._open_log else None
+
+    def read(self) -> None:
+        """Poll every ledger until its result is settled, and record that."""
+        try:
+            self._proof.stop()
+            self._poll(self._final_reads())
+        finally:
+            for listener in self._listeners:
+                listener.stop()
+            LedgerFinalReader._open_log = None
+            self._log.close()
+
+    def _final_reads(self) -> dict[str, FinalRead]:
+        run = self.phase.run
+        faults = read_faults(run)
+        for listener in self._listeners:
+            listener.note_faults(faults)
+        faults_ns = [fault.effect_ns for fault in faults if fault.effect_ns is not None]
+        origins = {reader.origin for reader in self._readers.values()}
+        with_values = {name for name in origins if self.ledgers[name]._has_values}
+        writes, expected = writes_and_expectations(run, origins, with_values)
+        reads: dict[str, FinalRead] = {}
+        prefixes = _own_prefixes(writes)
+        for name, reader in self._readers.items():
+            reader.prefixes = prefixes[reader.origin]
+            parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
+            reads[name] = FinalRead(reader, writes[reader.origin], parent, faults_ns, expected.get(reader.origin))
+        return reads
+
+    def _poll(self, reads: dict[str, FinalRead]) -> None:
+        """A ledger and its followers are read until all are settled, so that their results are of the same moment."""
+        numbers = {name: LedgerLog(self._log, name).begin_read() for name in reads}
+        self.phase.say(f"reading the ledgers: {', '.join(reads)}")
+        began = time.monotonic()
+        report_at = began + CONFIRM_S
+        while reads:
+            repeats_s = 0.0
+            for read in reads.values():
+                if not read.is_closed:
+                    polled_at = time.monotonic()
+                    read._poll_repeatedly(POLL_S / len(reads))
+                    repeats_s += max(0.0, read._last_at - polled_at)
+            unsettled = {read.reader.origin for read in reads.values() if not read.is_settled}
+            if is_due := time.monotonic() >= report_at:
+                report_at = time.monotonic() + PROGRESS_EVERY_S
+            for name, read in list(reads.items()):
+                if read.reader.origin not in unsettled:
+                    reads.pop(name).record(LedgerLog(self._log, name), numbers[name])
+                if name not in reads or (is_due and not read.is_settled):
+                    self.phase.say(f"ledger {name}: {read.progress()}")
+            if reads:
+                gevent.sleep(max(POLL_S - repeats_s, (time.monotonic() - began) / 50))
+
+
+def register(ledger: "Ledger") -> None:
+    """Have the ledger read in every test from now on."""
+    LedgerFinalReader.ledgers[ledger.name] = ledger
+    READERS.add(LedgerFinalReader)

@@ -1,0 +1,1 @@
+"""The blocks in which users write, change and delete entries, and the requests observed in them."""

@@ -1,0 +1,49 @@
+"""The `with ledger.change(...)` and `with ledger.delete(...)` blocks. Their outcomes follow the rules of a write."""
+
+from collections.abc import Hashable, Sequence
+from typing import Final
+
+from swarmproof.protocols.grpc import Code
+from swarmproof.records.histories.entry_values import Values
+from swarmproof.records.histories.ledgers import _UNOBSERVED_EDIT, LedgerLog
+from swarmproof.records.histories.operations import OK
+from swarmproof.workloads.ledger.recording.attempts import _GRPC_OK, Attempt
+from swarmproof.workloads.ledger.recording.blocks import _OTHER_THREAD
+from swarmproof.workloads.ledger.recording.write import Write, Writer
+
+_NOT_FOUND: Final = {404, 410, _GRPC_OK + Code.NOT_FOUND}
+
+
+class Edit(Write):
+    """A change of one entry or, without `values`, its deletion. `key` is the entry's ref or id."""
+
+    def __init__(self, writer: Writer, key: object, place: Hashable, values: Values | None) -> None:
+        super().__init__(writer, key, place, values)
+        # Other errors may follow a partial change. A deletion that found nothing must not excuse a lost write.
+        certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else _NOT_FOUND)
+        self._statuses = writer.statuses._replace(refused={*writer.statuses.refused, *certain})
+
+    def __str__(self) -> str:
+        raise TypeError("use `with ledger.change(ref, value):` or `with ledger.delete(ref):`")
+
+    def assign(self, server_id: object) -> None:
+        raise TypeError(f"Ledger({self._writer.name!r}): call assign() on the ref that write() gave")
+
+    def _key(self, given: object) -> str:
+        return self._writer.key_text("a ref or id", given)
+
+    def _log_begin(self, log: LedgerLog, client: int) -> int:
+        return log._begin_edit(client, self._ref, self._values)
+
+    def _log_end(
+        self, log: LedgerLog, status: str, request: str, writing: Sequence[Attempt], raised: type[BaseException] | None
+    ) -> None:
+        assert self._number is not None
+        statuses = self._statuses
+        is_open = (not (statuses.acknowledges(one) or statuses.refuses(one)) for one in writing)
+        log._end_edit(self._number, self._ref, self._values, status, request, may_repeat=status == OK and any(is_open))
+
+    def _retract(self) -> None:
+        self._usual.unobserved = _OTHER_THREAD
+        if log := self._writer.log:
+            log._retract(self._ref, _UNOBSERVED_EDIT)

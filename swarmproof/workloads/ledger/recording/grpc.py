@@ -1,0 +1,105 @@
+"""gRPC in ledgers: the calls of a `write()` block, and the channel of readers and invariants."""
+
+from typing import TYPE_CHECKING, Any, Final
+
+from gevent import getcurrent
+
+from swarmproof.load.options import OptionMistake
+from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.protocols.grpc import Code
+from swarmproof.protocols.host import parse_host
+from swarmproof.users.grpc.accounts import Accounts
+from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of
+from swarmproof.users.grpc.rpc import Method, Rpc
+from swarmproof.users.grpc.user import GrpcUser, _channel_class, server_of
+from swarmproof.workloads.ledger.readers.read_client import STALL_S, BrokenReader, ReadClient, ReadError
+from swarmproof.workloads.ledger.recording.attempts import _GRPC, _GRPC_OK, Attempt
+from swarmproof.workloads.ledger.recording.blocks import _WATCHED, SCOPES, Scope
+from swarmproof.workloads.ledger.recording.observers import _peer_of
+
+if TYPE_CHECKING:
+    from swarmproof.users.grpc.channel import Channel
+
+#: The HTTP statuses by which readers know errors that a retry will not mend.
+_LIKE_HTTP: Final = {
+    Code.INVALID_ARGUMENT: 400,
+    Code.UNAUTHENTICATED: 401,
+    Code.PERMISSION_DENIED: 403,
+    Code.UNIMPLEMENTED: 405,
+}
+
+
+def _writes(method: Method) -> bool:
+    return Attempt(_GRPC, method.path).writes
+
+
+class _CallObserver:
+    """Only a status that the server has sent counts: the client's own UNAVAILABLE may follow an applied write."""
+
+    def __init__(self, method: Method, scope: Scope | None) -> None:
+        self._writes = _writes(method)
+        # A copy, because a stream's messages may be taken after its blocks have ended and others have begun.
+        self._scope = Scope(list(scope.blocks) if scope else [])
+        self._attempt = scope.begin(_GRPC, method.path) if scope else None
+        if self._attempt is not None:
+            self._attempt._is_open = True
+
+    def on_request(self, message: bytes) -> None:
+        if self._attempt is not None:
+            self._scope.add_body(self._attempt, message)
+        for block in list(_WATCHED) if self._writes else ():
+            if block not in self._scope.blocks and any(form in message for form in block.forms):
+                block.note_stray()  # such as on a stream that was opened before the block
+
+    def on_end(self, rpc: Rpc) -> None:
+        if (attempt := self._attempt) is None:
+            return
+        attempt._is_open = type(rpc.failure) is Cancelled
+        if rpc.failure is None or isinstance(rpc.failure, BadStatus):
+            attempt.status = _GRPC_OK + status_of(rpc.failure)[0]
+            attempt.peer = _peer_of(rpc.connection._sock)
+        else:
+            attempt.unsent = not rpc.may_be_applied
+
+
+def observer_for(method: Method) -> _CallObserver | None:
+    """Return the observer of a call that the current greenlet begins, if it may matter to a block."""
+    scope = SCOPES.get(getcurrent())
+    return _CallObserver(method, scope) if scope or _WATCHED or method.streams_requests else None
+
+
+class _ReadAccounts(Accounts):
+    """Any error but NOT_FOUND spoils the read, even if the script catches it: it must not pass for absence."""
+
+    def __init__(self, client: ReadClient) -> None:
+        self._client = client
+
+    def perform(self, rpc: Rpc) -> None:
+        client, method = self._client, rpc.method
+        if client.retry_until:  # an invariant is not run again after an error
+            rpc.waits_for_ready = True
+        rpc.run()
+        client._note_grpc_call(writes=_writes(method), streams=False)
+        code, details = status_of(rpc.failure)
+        is_absent = code is Code.NOT_FOUND and not rpc.received_bytes
+        if not (code is Code.OK or is_absent or rpc.is_expected or isinstance(rpc.failure, Cancelled)):
+            client.error = ReadError(f"{method.path} failed: {code.name}: {details}", _LIKE_HTTP.get(code, 0))
+
+    def life_of(self, rpc: Rpc) -> None:
+        self._client._note_grpc_call(writes=False, streams=True)
+
+
+def read_channel(client: ReadClient, environment: Any, host: str | None) -> "Channel":
+    """Return a channel with the TLS settings of the users of that host. Raises BrokenReader."""
+    users = [one for one in environment.user_classes if issubclass(one, GrpcUser)]
+    hosts = {one._host_text(environment) for one in users} or {environment.host or ""}
+    if host and host.startswith("grpc"):
+        hosts = {host}
+    if len(hosts) > 1 or not (text := hosts.pop()).startswith("grpc"):
+        raise BrokenReader('client.channel: the users have no single gRPC host; pass host="grpc://name:port"')
+    settings = next((one for one in users if one._host_text(environment) == text), users[0] if users else GrpcUser)
+    try:
+        server = server_of(settings, parse_host(text), environment.parsed_options, STALL_S)
+        return _channel_class()(server, _ReadAccounts(client))
+    except (LocalProtocolError, OptionMistake) as mistake:
+        raise BrokenReader(f"client.channel: {mistake}") from None

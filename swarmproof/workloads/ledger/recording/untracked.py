@@ -1,0 +1,71 @@
+"""Deletions and edits that the script made outside a ledger's blocks. They show in Locust's statistics."""
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Final
+
+from swarmproof.core.redaction import redact
+from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW, WRITE
+from swarmproof.workloads.ledger.history import LedgerHistory
+
+_DELETING: Final = "delete|remove|destroy|purge"
+_CHANGING: Final = "edit|update|modify|rename|change"
+_VERBS: Final = f"{_DELETING}|{_CHANGING}"
+#: By kind of step, the names of its requests, and those requests in the description of a block.
+_NAMES: Final = {
+    kind: re.compile(rf"^(?:{methods}) |^(?!GET ).*[ /_.](?:{verbs})(?![a-z])", re.IGNORECASE)
+    for kind, methods, verbs in ((_DELETE, "DELETE", _DELETING), (_CHANGE, "PUT|PATCH", _CHANGING))
+}
+_SUCCESS: Final = re.compile(r"(?:->|,) (?:[23]\d\d|OK)\b")
+_NOUN: Final = re.compile(rf"(?<=/)(?!(?:{_VERBS}|id)\b)([a-z_-]+?)(?:e?s)?(?=[/. ?]|$)", re.IGNORECASE)
+_MAX_NAMES: Final = 200
+
+
+def successes(stats: Any) -> list[tuple[str, int]]:
+    """Return the number of successes of each request name that may have deleted or changed something."""
+    counts: dict[str, int] = {}
+    for entry in stats.entries.values():
+        name = re.sub(r"[^/ ]*\d[^/ ]*", "*", f"{entry.method} {entry.name}".partition("?")[0])
+        if any(pattern.search(name) for pattern in _NAMES.values()) and (name in counts or len(counts) < _MAX_NAMES):
+            counts[name] = counts.get(name, 0) + entry.num_requests - entry.num_failures
+    return [(redact(name), count) for name, count in counts.items() if count]
+
+
+def untracked(
+    kind: str, names: Iterable[Sequence[Any]], ledger: LedgerHistory, everyone: Iterable[LedgerHistory]
+) -> tuple[int, str]:
+    """Return how many requests of this kind succeeded outside the blocks, and the name of most of them.
+
+    A name with a path counts if it ends in a noun of this ledger's requests.
+    """
+    matching = [(str(name), int(count)) for name, count in names if _NAMES[kind].search(name)]
+    if not matching:
+        return 0, ""
+    shapes = {re.sub(r"\d", "0", text) for text, _ in _blocks(ledger)}
+    nouns = {noun.lower() for shape in shapes for noun in _NOUN.findall(shape)}
+    related = [one for one in matching if not nouns or _last_noun(one[0]) in (None, *nouns)]
+    count = min(
+        sum(one[1] for one in related) - _tracked(kind, ledger),
+        sum(one[1] for one in matching) - sum(_tracked(kind, one) for one in everyone),
+    )
+    return (count, max(related, key=lambda one: one[1])[0]) if count > 0 else (0, "")
+
+
+def _blocks(ledger: LedgerHistory) -> Iterator[tuple[str, str]]:
+    """Yield the description and kind of each block."""
+    yield from ((text, WRITE) for text in ledger.writes.requests if text)
+    steps = ledger._resource.all_steps if ledger._resource else ledger._steps
+    yield from ((step.request, step.kind) for step in steps if step.kind != _SAW)
+
+
+def _tracked(kind: str, ledger: LedgerHistory) -> int:
+    """A block has its request's path, not its name, so one of this kind counts whatever its path."""
+    total = 0
+    for text, of_block in _blocks(ledger):
+        done = [part for part in text.split("; ") if _SUCCESS.search(part)]
+        total += sum(1 for part in done if _NAMES[kind].search(part)) or (of_block == kind and bool(done))
+    return total
+
+
+def _last_noun(name: str) -> str | None:
+    return next((noun.lower() for noun in reversed(_NOUN.findall(name))), None)

@@ -1,0 +1,427 @@
+"""One `with ledger.write() as ref:` block: its ref, its outcome and its record in the history."""
+
+import itertools
+import logging
+import secrets
+from collections import defaultdict
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from gevent import GreenletExit, getcurrent
+
+from swarmproof.records.histories.entry_values import Values
+from swarmproof.records.histories.ledgers import (
+    _AMBIGUOUS,
+    _BY_SCRIPT,
+    _CONFIRMED,
+    _CONTRADICTED,
+    _DECLINED,
+    _ONLY_READS,
+    _REFUSED_LAST,
+    _UNOBSERVED,
+    PARTIAL,
+    STOPPED,
+    LedgerLog,
+    as_text,
+)
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run.traffic import address_of
+from swarmproof.records.tracking.call_outcomes import Delivery
+from swarmproof.workloads.ledger.readers.read_times import note_block
+from swarmproof.workloads.ledger.recording.attempts import (
+    _GRPC,
+    _REPEATING,
+    Attempt,
+    Statuses,
+    _is_ambiguous,
+    _join_hops,
+    describe,
+    outcome,
+    times_sent,
+    writing_attempts,
+)
+from swarmproof.workloads.ledger.recording.blocks import (
+    _OTHER_THREAD,
+    MIN_SEARCHED_LENGTH,
+    SCOPES,
+    Block,
+    follow_spawned_work,
+)
+from swarmproof.workloads.ledger.recording.observers import observe_imported_clients
+from swarmproof.workloads.ledger.recording.opaque_clients import (
+    CALLS,
+    imported_packages,
+    note_use,
+    notice_opaque_clients,
+)
+from swarmproof.workloads.ledger.recording.wire import observe_sockets
+
+logger = logging.getLogger(__name__)
+
+MAX_KEY_LENGTH: Final = 512
+#: The search for unobserved clients is costly, so it ends at a place when so many blocks have had none.
+_WATCHED_BLOCKS: Final = 20
+
+
+@dataclass(slots=True)
+class Usual:
+    """What earlier blocks at one place in the script have done. A block that does less was left early."""
+
+    #: The highest `Write._evidence`.
+    evidence: int = 0
+    #: The fewest steps of a complete block.
+    steps: int = 0
+    #: The script sets outcomes itself, so an interrupted block may not have got to that.
+    overrides: bool = False
+    blocks: int = 0
+    has_acknowledged: bool = False
+    #: A block has used a client that raises on failure.
+    has_sent: bool = False
+    #: The latest unobserved client.
+    unobserved: str = ""
+
+
+def _key_text(ledger: str, what: str, value: object) -> str:
+    has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
+    if isinstance(value, bool) or not has_text:
+        raise TypeError(f"Ledger({ledger!r}): {what} must be a str, int or UUID, not {type(value).__name__}")
+    text = as_text(value)
+    if not 0 < len(text) <= MAX_KEY_LENGTH:
+        raise ValueError(f"Ledger({ledger!r}): {what} must have 1 to {MAX_KEY_LENGTH} characters")
+    return text
+
+
+class Writer:
+    """What the writes of one ledger share in one process and one test."""
+
+    def __init__(self, name: str, statuses: Statuses, within_s: float | None) -> None:
+        self.name = name
+        self.statuses = statuses
+        self._events = recorder.events
+        # Not from `random`, which scripts seed.
+        self._prefix = f"r{secrets.token_hex(6)}"
+        self._numbers = itertools.count()
+        self._given: set[str] = set()
+        self._warnings: set[str] = set()
+        #: Whether it has recorded a value, a change or a deletion.
+        self._has_edits = False
+        self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
+        follow_spawned_work()
+        observe_sockets()
+        notice_opaque_clients()
+        if log := self.log:
+            log.declare(within_s=within_s, refused=statuses.refused)
+        else:
+            self.warn("writes outside a running test, such as in a test_start listener, are not checked")
+
+    @property
+    def is_current(self) -> bool:
+        return self._events is recorder.events
+
+    @property
+    def log(self) -> LedgerLog | None:
+        """None once its test has ended: Locust does not stop the greenlets that tasks have spawned."""
+        return LedgerLog(self._events, self.name) if self._events and self.is_current else None
+
+    def _declare_edits(self, *, reads_may_be_stale: bool) -> None:
+        if not self._has_edits and (log := self.log):
+            log._declare_edits(reads_may_be_stale=reads_may_be_stale)
+        self._has_edits = True
+
+    def new_ref(self, given: object) -> str:
+        if given is None:
+            return f"{self._prefix}{next(self._numbers):07x}"
+        ref = self.key_text("a ref", given)
+        if ref in self._given:
+            raise ValueError(f"Ledger({self.name!r}): a ref was passed to write() twice; retry inside one block")
+        self._given.add(ref)
+        return ref
+
+    def key_text(self, what: str, value: object) -> str:
+        return _key_text(self.name, what, value)
+
+    def warn(self, message: str) -> None:
+        if message not in self._warnings:
+            self._warnings.add(message)
+            logger.warning("ledger %s: %s", self.name, message)
+
+
+class Ref(str):
+    """The unique value of one write. Send it with the request, or `assign` the id that the server returns."""
+
+    _write: "Write"
+
+    def assign(self, id: object) -> None:
+        """Record the server's id for this write, in the block or after it. None means that there is none."""
+        if id is not None:
+            self._write.assign(id)
+
+    def acknowledge(self) -> None:
+        """Mark the write as acknowledged: it must exist exactly once. Raises RuntimeError outside its block."""
+        self._write.override(OK)
+
+    def refuse(self) -> None:
+        """Mark the write as refused: it must not exist. Raises RuntimeError outside its block."""
+        self._write.override(FAIL)
+
+    def unknown(self) -> None:
+        """Mark the write as indeterminate: it may exist, at most once. Raises RuntimeError outside its block."""
+        self._write.override(INFO)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Copies and pickles, such as a job's arguments, are plain strings."""
+        return str, (str(self),)
+
+
+class Write:
+    """The context manager that `Ledger.write` returns. It never suppresses an exception."""
+
+    def __init__(self, writer: Writer, given: object, place: Hashable, values: Values | None = None) -> None:
+        self._writer, self._statuses, self._values = writer, writer.statuses, values
+        self._ref = self._key(given)
+        self._usual = writer.usual[place, len(self._ref) >= MIN_SEARCHED_LENGTH]
+        self._id: str | None = None
+        self._override: str | None = None
+        self._block: Block | None = None
+        self._has_only_read = False
+        self._number: int | None = None
+
+    def __str__(self) -> str:
+        raise TypeError("write() does not return the ref; use `with ledger.write() as ref:`")
+
+    def _key(self, given: object) -> str:
+        return self._writer.new_ref(given)
+
+    def _log_begin(self, log: LedgerLog, client: int) -> int:
+        return log.begin_write(client, self._ref, self._values)
+
+    def _log_end(
+        self, log: LedgerLog, status: str, request: str, writing: Sequence[Attempt], raised: type[BaseException] | None
+    ) -> None:
+        assert self._number is not None
+        log.end_write(
+            self._number,
+            self._ref,
+            status,
+            server_id=self._id,
+            attempts=times_sent(writing),
+            request=request,
+            cause=self._cause(list(writing), raised) if status == INFO and not self._override else "",
+            values=self._values,
+        )
+
+    def __enter__(self) -> Ref:
+        if self._number is not None:
+            raise RuntimeError(f"Ledger({self._writer.name!r}): each with-block needs a new call")
+        self._unobserved = observe_imported_clients()
+        log = self._writer.log
+        self._number = self._log_begin(log, getattr(getcurrent(), "minimal_ident", 0)) if log else 0
+        self._block = Block(self._ref)
+        self._packages = imported_packages()
+        usual = self._usual
+        self._is_watched = bool(usual.unobserved) or usual.blocks < _WATCHED_BLOCKS
+        if self._is_watched:
+            self._block.watch()
+            CALLS.add(self._block, only_native=usual.has_acknowledged and not usual.unobserved)
+        ref = Ref(self._ref)
+        ref._write = self
+        return ref
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        block, self._block = self._block, None
+        assert block is not None
+        assert self._number is not None
+        CALLS.discard(block)
+        self._note_unobserved(block, kind)
+        block.close()
+        for attempt in block.attempts:
+            if attempt._stream is not None and attempt._stream.failure is not None:
+                attempt._note_cut()
+        block.attempts = _join_hops(block.attempts)
+        writing = self._writing(block)
+        self._has_only_read = (
+            bool(block.attempts) and not writing and all(map(self._statuses.acknowledges, block.attempts))
+        )
+        status = self._override or self._outcome(block, writing, kind)
+        self._usual.blocks += 1
+        self._usual.has_sent |= block.has_sent
+        self._usual.has_acknowledged |= status == OK
+        if status == OK and self._is_watched and not (block.attempts or self._usual.has_sent or self._override):
+            block.on_late_request = self._retract
+            block.watch()
+        parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
+        is_declared = status == OK and any(one.status == 207 in self._statuses.acknowledged for one in writing)
+        parts.append(_BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
+        request = as_text("; ".join(filter(None, parts)))
+        if log := self._writer.log:
+            if status == OK and any(attempt.stated and attempt.stated.lacks_setup for attempt in writing):
+                log.note_missing_setup(self._ref)
+            self._log_end(log, status, request, writing, kind)
+            if status == OK:
+                self._note_servers(writing)
+        if self._writer._has_edits:
+            note_block(self._writer.name, self._ref, self._id)
+
+    def assign(self, server_id: object) -> None:
+        text = self._writer.key_text("an id", server_id)
+        if self._block and self._id is None:
+            self._id = text
+        elif text != self._id and (log := self._writer.log):
+            log.assign(self._ref, text)
+
+    def override(self, status: str) -> None:
+        if self._block is None:
+            raise RuntimeError(f"Ledger({self._writer.name!r}): set the outcome of a write inside its with-block")
+        self._override = status
+        self._usual.overrides = True
+
+    def _note_unobserved(self, block: Block, raised: type[BaseException] | None) -> None:
+        """Add an attempt for each client that has left only indirect signs."""
+        if (scope := SCOPES.get(getcurrent())) is None:
+            return
+        if not any(self._ref in one.refs for one in block.attempts):
+            for package in imported_packages() - self._packages:  # first imported in this block, so it was not watched
+                note_use(scope, package)
+        usual = self._usual
+        if block.attempts or raised or usual.evidence:  # a block that does less than usual is indeterminate anyway
+            return
+        if block.http_package:
+            scope.note_unobserved(block.http_package)
+        elif block.has_connected and not block.has_sent and not usual.has_acknowledged:
+            scope.note_unobserved("a connection without a request")
+        elif usual.unobserved == _OTHER_THREAD:  # its request may still be waiting in a queue
+            scope.note_unobserved(_OTHER_THREAD)
+
+    def _retract(self) -> None:
+        self._usual.unobserved = _OTHER_THREAD
+        if log := self._writer.log:
+            log._retract(self._ref)
+
+    def _note_servers(self, writing: list[Attempt]) -> None:
+        """Where the write was acknowledged, if that is known for every step that may have stored it."""
+        steps = [one for one in writing if self._statuses.acknowledges(one)]
+        if steps and all(one.peer for one in steps):
+            servers = {address_of(*one.peer) for one in steps if one.peer}
+            was_redirected = any(one.is_redirect or one.previous_hop for one in writing)
+            recorder.evidence.count_acknowledgement(servers, was_redirected=was_redirected)
+
+    def _writing(self, block: Block) -> list[Attempt]:
+        """A write that was acknowledged on its own does not depend on the writes nested in its block."""
+        writing = writing_attempts(block.attempts, self._ref)
+        for one in () if writing else block.attempts:
+            if one.method == _GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
+                return [Attempt("", one.path, one.depth, {self._ref}, _is_open=True)]
+        own = [one for one in writing if one.depth <= block.depth]
+        if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
+            return own
+        return writing
+
+    def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
+        is_stopped, statuses = raised is GreenletExit, self._statuses
+        if raised is None and any(one.is_unobserved or one._is_open for one in writing):
+            return _UNOBSERVED
+        if raised is None and self._has_only_read:
+            return _ONLY_READS
+        if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
+            writing = writing[:-1]
+        is_refused = any(map(statuses.acknowledges, writing)) and statuses.is_refusal(writing[-1])
+        if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
+            return _CONTRADICTED if is_refused else PARTIAL
+        if outcome(writing, statuses) == OK and _is_ambiguous(writing, statuses):
+            return _CONTRADICTED if is_refused else _AMBIGUOUS
+        if is_refused:
+            return _REFUSED_LAST
+        if is_stopped:
+            return STOPPED
+        if any(one._is_rejected and one.status == 200 and not one.previous_hop for one in writing):
+            return _DECLINED
+        return _CONFIRMED if self._may_be_confirmed(writing, raised) else ""
+
+    def _may_be_confirmed(self, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
+        """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
+        statuses = self._statuses
+        if any(map(statuses.is_refusal, writing)):
+            return False
+        # Unlike a 200, these statuses cannot wrap an error.
+        if any(one._is_rejected and one.status in (201, 204) for one in writing):
+            return True
+        if outcome(writing, statuses) == OK:
+            return raised is not None and self._identifies(writing) and writing[-1].has_result
+        # A success after a failed first step is usually a report of that failure, unless it created something.
+        return any(
+            one.has_result
+            and statuses.acknowledges(one)
+            and self._identifies([one])
+            and (not place or one.status == 201)
+            for place, one in enumerate(writing)
+        )
+
+    def _identifies(self, writing: list[Attempt]) -> bool:
+        return self._id is not None or any(one.refs for one in writing)
+
+    def _evidence(self, writing: list[Attempt]) -> int:
+        """0: no request; 1: a request; 2: a request with the ref, or an id."""
+        observed = [one for one in writing if not one.is_unobserved]
+        if self._identifies(observed):
+            return 2
+        return int(any(one.is_http or not one.failed for one in observed))
+
+    def _outcome(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> str:
+        self._usual.evidence = max(self._usual.evidence, self._evidence(writing))
+        if observe_imported_clients() != self._unobserved:  # a client was first imported in this block
+            return INFO
+        status = outcome(writing, self._statuses) if block.attempts else OK
+        if status == FAIL:
+            return INFO if block.has_running_work() else FAIL
+        if status == OK:
+            is_certain = not _is_ambiguous(writing, self._statuses)
+            return OK if is_certain and self._is_complete(block, writing, raised) else INFO
+        if raised is None:
+            self._advise(block, writing)
+        return INFO
+
+    def _is_complete(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
+        """Whether a block without a failed step has also made all its steps and accepted their responses."""
+        usual, identified = self._usual, self._identifies(writing)
+        if self._evidence(writing) < usual.evidence:  # such as a `return` between the login and the write
+            return False
+        steps = len({(one.method, one.path) for one in writing})
+        has_all_steps = identified and steps >= usual.steps
+        # A read-back that fails or never ends because the order is lost must not excuse the loss.
+        tail = block.attempts[block.attempts.index(writing[-1]) :] if writing else []
+        last_has_failed = len(tail) > 1 and not self._statuses.acknowledges(tail[-1])
+        if raised or block.has_failed_work():
+            has_moved_on = any(not one.is_redirect for one in tail[:-1])
+            is_comparable = usual.steps > 0 or (last_has_failed and issubclass(raised or Exception, Exception))
+            return has_all_steps and has_moved_on and is_comparable and not usual.overrides
+        if last_has_failed or block.has_running_work():
+            return has_all_steps
+        usual.steps = min(steps, usual.steps or steps)
+        return True
+
+    def _advise(self, block: Block, writing: list[Attempt]) -> None:
+        """Warn where a healthy application would leave every write indeterminate."""
+        writer = self._writer
+        if not writing and all(map(writer.statuses.acknowledges, block.attempts)):
+            writer.warn("a block had no writing request, so it is indeterminate; call ref.acknowledge() if it wrote")
+        for attempt in writing:
+            if attempt.stated and attempt.stated.delivery is Delivery.ONE_WAY:
+                writer.warn(
+                    f"{attempt.path} gets no reply, so it is indeterminate; call ref.acknowledge() if it must arrive"
+                )
+            if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
+                continue
+            if attempt.is_unobserved:
+                self._usual.unobserved = attempt.path
+                writer.warn(
+                    f"a block used {attempt.path}, whose response swarmproof cannot see, so it is indeterminate; "
+                    "check the response in the block, and call ref.acknowledge() or ref.unknown()"
+                )
+            elif attempt.status in _REPEATING:
+                writer.warn(f"status {attempt.status} was not followed, so the write is indeterminate")
+            elif attempt.status == 202:
+                writer.warn('status 202 is indeterminate unless the ledger has a deadline, such as within="30s"')
+            elif attempt.is_redirect:
+                writer.warn(f"a redirect is indeterminate; if it means success, pass acknowledged=[{attempt.status}]")

@@ -1,0 +1,237 @@
+"""Deletes the objects of a mixed load, however its test ends. Its result is the only list of what is left behind."""
+
+import contextlib
+import logging
+import os
+import signal
+import time
+from collections.abc import Mapping, Sequence
+from http import HTTPStatus
+from typing import Any, ClassVar, Final
+
+import gevent
+import requests
+from locust import events
+from locust.exception import RPCError
+from locust.runners import WorkerRunner
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.locust_adapter.runners import send_report
+from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.plain_text import printable
+from swarmproof.records.run.read_protocol import skip_clean_up_file
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.step_progress import StallTimer, publishing
+from swarmproof.records.steps import tracked
+from swarmproof.workloads.mixed_load.objects import GONE, OUR_TEXT
+from swarmproof.workloads.resources.api import Api, Exchange
+from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces
+from swarmproof.workloads.resources.proof import ResourceProof
+from swarmproof.workloads.resources.routes import key_of
+
+logger = logging.getLogger("swarmproof.fleet")
+
+_PROCESS: Final = "resource-clean-up"
+#: The clean-up stops after so many requests in a row without a response.
+_MAX_UNANSWERED: Final = 3
+_DELETING: Final = "deleting the test's objects"
+#: The wait for the proofs that are under way. The object of a create that is cut off would have no known id.
+_PROOFS_S: Final = 5.0
+#: For the same reason, the users may finish their turns.
+_STOP_TIMEOUT_S: Final = 10
+#: Under plain Locust, the final reads and races get so long after SIGTERM, which SIGKILL usually follows.
+_READS_AFTER_SIGTERM_S: Final = 3.0
+
+
+class CleanUp:
+    """Of one `MixedLoad`. Workers report their objects, and the master deletes them."""
+
+    def __init__(self, headers: Mapping[str, str]) -> None:
+        #: This process's paths that may exist, oldest first, with the names of their resources.
+        self.existing: dict[str, str] = {}
+        self._of_workers: dict[str, dict[str, str]] = {}
+        self._headers = headers
+        self._names: list[str] = []
+        self._is_due = False
+        #: The paths that are known to be gone, so that an interrupted clean-up continues where it was.
+        self._removed: set[str] = set()
+        self._run: RunDirectory | None = None
+        events.init.add_listener(self._on_init)
+
+    def add(self, name: str) -> None:
+        self._names.append(name)
+        _CleanUpStep.by_resource[name] = self
+        READERS.add(_CleanUpStep)
+
+    def _on_init(self, environment: Any, **_: Any) -> None:
+        hooks, runner = environment.events, environment.runner
+        _end_on_hangup()
+        if isinstance(runner, WorkerRunner):
+            hooks.report_to_master.add_listener(self._report)
+            hooks.quitting.add_listener(lambda **_: _stop_and_report(runner))
+        else:
+            environment.stop_timeout = environment.stop_timeout or _STOP_TIMEOUT_S
+            hooks.worker_report.add_listener(self._receive)
+            hooks.quit.add_listener(lambda **_: self._run_at_exit(environment.host))
+
+    def _report(self, data: dict[str, Any], **_: Any) -> None:
+        data[self._report_key] = dict(self.existing)
+
+    def _receive(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
+        self._of_workers[client_id] = data.get(self._report_key, {})
+
+    @property
+    def _report_key(self) -> str:
+        return f"objects of {self._names[:1]}"
+
+    def begin_test(self, run: RunDirectory) -> None:
+        self._is_due, self._run, self._removed = True, run, set()
+
+    def _run_at_exit(self, host: str | None) -> None:
+        """Clean up if the final reads never began."""
+        if self._is_due and self._run:
+            with publishing(self._run, logger.info):
+                self.run(host)
+
+    def run(self, host: str | None) -> dict[str, list[str]]:
+        """Clean up once for each test. Return the keys that remain, by resource; nothing if it was done before."""
+        if not self._is_due:
+            return {}
+        objects, reasons = self._objects()[::-1], dict[str, str]()
+        interruption = None
+        try:
+            self._remove(objects, host or "", reasons)
+        except KeyboardInterrupt as error:
+            interruption = error
+            with contextlib.suppress(KeyboardInterrupt):
+                logger.warning("%s; press Ctrl-C to list them instead", _DELETING)
+                self._remove(objects, host or "", reasons)
+        remaining = [
+            (path, name, reasons.get(path, "the clean-up was interrupted"))
+            for path, name in objects
+            if path not in self._removed
+        ]
+        self._is_due = False
+        with contextlib.suppress(OSError):  # the terminal may be gone
+            for path, _, why in remaining:  # a run shows what a script prints, but not swarmproof's log
+                print(printable(redact(f"warning: {path} may be left behind; remove it yourself: {why}")), flush=True)
+        if interruption:
+            raise interruption
+        return {one: [redact(key_of(path)) for path, name, _ in remaining if name == one] for one in self._names}
+
+    def _remove(self, objects: Sequence[tuple[str, str]], host: str, reasons: dict[str, str]) -> None:
+        """Delete the objects, and add to `reasons` why a path may remain."""
+        with requests.Session() as session:
+            session.headers.update(self._headers)
+            remover = _Remover(Api(session, host))
+            for _ in range(2):  # one that cannot be deleted may go with its parent, or once nothing refers to it
+                for path, name in tracked(_DELETING, objects):
+                    if self._run and skip_clean_up_file(self._run).exists():
+                        return
+                    if path not in self._removed and (why := remover.remove(path, name)):
+                        reasons[path] = why
+                    else:
+                        self._removed.add(path)
+
+    def _objects(self) -> list[tuple[str, str]]:
+        """Return each path with its resource, parents first: also those of proofs and races, and what came back."""
+        pairs = [pair for paths in (self.existing, *self._of_workers.values()) for pair in paths.items()]
+        until_s = time.monotonic() + _PROOFS_S
+        for name in self._names:
+            if auditor := ResourceProofs.auditors.get(name):
+                pairs += [(path, name) for path in auditor.may_exist(max(0.0, until_s - time.monotonic()))]
+        return list({key_of(path): (path, name) for path, name in pairs}.values())
+
+
+class _Remover:
+    def __init__(self, api: Api) -> None:
+        self._api, self._progress, self._unanswered, self._last_status = api, StallTimer(), 0, 0
+
+    def remove(self, path: str, name: str) -> str:
+        """Return why the object may remain, or ""."""
+        if self._unanswered >= _MAX_UNANSWERED:
+            return "the application does not answer"
+        if self._progress.has_expired:
+            return f"the clean-up made no progress for {self._progress.limit_s:g} s"
+        why = self._delete(path, name)
+        if not why or 0 < self._last_status < HTTPStatus.INTERNAL_SERVER_ERROR:  # a refusal settles an object too
+            self._progress.restart()
+        return why
+
+    def _delete(self, path: str, name: str) -> str:
+        auditor = ResourceProofs.auditors.get(name)
+        proof = (auditor and auditor.proof) or ResourceProof()
+        read = self._send("GET", path)
+        if read.status in GONE or (read.ok and proof.shows_absence(read.status, read.document)):
+            return ""
+        if not read.ok:
+            return str(read)
+        if not OUR_TEXT.search(read.text):
+            return "it shows no text of this test, and may be another object"
+        if not (reply := self._send("DELETE", path)).ok:
+            return str(reply)
+        again = self._send("GET", path)
+        return f"it is still there, although {reply}" if again.ok and again.document == read.document else ""
+
+    def _send(self, method: str, path: str) -> Exchange:
+        reply = self._api.send(method, path)
+        self._unanswered = 0 if reply.status else self._unanswered + 1
+        self._last_status = reply.status or 0
+        return reply
+
+
+class _CleanUpStep(FinalReader):
+    """Follows all checks and precedes the verdict, which lists what remains."""
+
+    kind = ResourceProofs.kind
+    rank = ResourceRaces.rank + 1
+    cleans_up = True
+    by_resource: ClassVar[dict[str, CleanUp]] = {}
+
+    def __init__(self, phase: FinalReadPhase) -> None:
+        super().__init__(phase)
+        for one in self.by_resource.values():
+            one.begin_test(phase.run)
+        self._watcher = None
+        if not phase.is_supervised:  # a supervisor sends SIGTERM also to end the load early
+            self._watcher = gevent.signal_handler(signal.SIGTERM, phase.end_within, _READS_AFTER_SIGTERM_S)
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        return ResourceProofs.declared(user_classes)
+
+    def read(self) -> None:
+        host = self.phase.environment.host
+        if remaining := {name: keys for one in self.by_resource.values() for name, keys in one.run(host).items()}:
+            with contextlib.closing(EventLog(self.phase.run.events_dir / f"{_PROCESS}.msgpack", _PROCESS)) as log:
+                for name, keys in remaining.items():
+                    notes.add_note(log, name, notes.CLEANED, paths=keys)
+
+    def can_be_cut_short(self) -> bool:
+        return not any(auditor.is_creating for auditor in ResourceProofs.auditors.values())
+
+    def close(self) -> None:
+        self.read()
+        if self._watcher:
+            self._watcher.cancel()
+
+
+def _end_on_hangup() -> None:
+    """Treat SIGHUP like SIGTERM, unless it is ignored, as under `nohup`, or handled."""
+    if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:
+
+        def terminate(number: int, _frame: object) -> None:
+            signal.signal(number, signal.SIG_IGN)  # the shell and the kernel each send one
+            os.kill(os.getpid(), signal.SIGTERM)
+
+        signal.signal(signal.SIGHUP, terminate)
+
+
+def _stop_and_report(runner: Any) -> None:
+    """After a signal, Locust would say goodbye to the master first, which then misses the latest objects."""
+    if runner.user_count:
+        runner.stop()
+        with contextlib.suppress(RPCError):
+            send_report(runner)

@@ -1,0 +1,120 @@
+"""The declarations of a mixed load, and its users."""
+
+import itertools
+import os
+import random
+import sys
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from functools import partial
+from types import FunctionType
+from typing import Any, ClassVar, Final
+
+from locust import HttpUser, events, task
+
+from swarmproof.core.redaction import remember_secret
+from swarmproof.workloads.mixed_load.clean_up import CleanUp
+from swarmproof.workloads.mixed_load.objects import Created, Objects
+from swarmproof.workloads.resources.resource import Resource
+from swarmproof.workloads.resources.routes import Routes
+
+#: Of one user and one resource. Each of them costs a final read and a deletion.
+MAX_OBJECTS: Final = 20
+#: Every second turn of a resource deletes an object, so that the others remain for the final read.
+TURNS_PER_DELETION: Final = 2
+
+
+class MixedLoad:
+    """The resources of one API. Their objects are deleted after the final reads, and those that remain are listed.
+
+    `prefix` comes before every path. `login` maps each header of the login to the environment variable with its value.
+    `races` is the default for the resources.
+    """
+
+    def __init__(self, prefix: str = "", *, login: Mapping[str, str] | None = None, races: bool = True) -> None:
+        self._prefix, self._races = prefix, races
+        self._headers: dict[str, str] = {}
+        for header, variable in (login or {}).items():
+            if not (value := os.environ.get(variable)):
+                raise SystemExit(f"the login is missing; set the environment variable {variable}")
+            remember_secret(value)
+            self._headers[header] = value
+        self._resources: list[Objects] = []
+        self._turns = itertools.count()
+        self._clean_up = CleanUp(self._headers)
+        events.test_start.add_listener(self._on_test_start)
+
+    def resource(
+        self,
+        path: str,
+        *,
+        create: str,
+        body: dict[str, Any],
+        id: str | Sequence[str] = "id",
+        parent: Objects | None = None,
+        update: str | None = None,
+        fields: Sequence[str] = (),
+        delete: bool = True,
+        **more: Any,
+    ) -> Objects:
+        """Declare a `Resource`, which also takes `more`, and have the users send its requests.
+
+        `body` is that of a create. It may hold `TEXT`, `UUID`, any other function without arguments, and `other.ref()`.
+        One object of `parent` fills the placeholders of `create`. Raises TypeError or ValueError.
+        """
+        method, _, create_path = create.partition(" ")
+        path, create = self._prefix + path, f"{method} {self._prefix}{create_path}"
+        routes = Routes(path, create, id)
+        if len(routes.scope) != (len(parent.routes.names) if parent else 0):
+            raise ValueError(f"{path}: parent= must be the resource whose path has the placeholders of create=")
+        if fields and update is None:
+            raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
+        objects = Objects(routes, body, parent, update, fields, delete, self._clean_up.existing)
+        more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": objects.example, **more}
+        declare = partial(Resource, path, create=create, id=id, update=update, fields=fields, **more)
+        # A resource belongs to the module that calls it, and Locust may run a locustfile twice.
+        objects.name = FunctionType((lambda call: call()).__code__, sys._getframe(1).f_globals)(declare).name
+        self._clean_up.add(objects.name)
+        self._resources.append(objects)
+        return objects
+
+    def _log_in(self, client: Any) -> None:
+        client.headers.update(self._headers)
+
+    def _on_test_start(self, **_: Any) -> None:
+        for objects in self._resources:
+            objects.forget_shared()
+
+
+class MixedLoadUser(HttpUser):
+    """Takes the resources of `api` in turn, so that every kind of request recurs at a known interval."""
+
+    abstract = True
+    api: ClassVar[MixedLoad]
+
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        super().__init__(*arguments, **named)  # type: ignore[no-untyped-call]
+        self.api._log_in(self.client)
+        self._own: dict[Objects, list[Created]] = defaultdict(list)
+
+    @task
+    def take_turn(self) -> None:
+        """Create an object. Read one of this user's, update it and read it again. Every second time, delete it."""
+        lap, place = divmod(next(self.api._turns), len(self.api._resources))
+        objects = self.api._resources[place]
+        own = self._own[objects]
+        if len(own) < MAX_OBJECTS and (new := objects.create(self.client)):
+            own.append(new)
+        if not own:
+            return
+        one = random.choice(own)
+        if not (is_ours := objects.read(self.client, one)):
+            if is_ours is not None:
+                own.remove(one)
+            return
+        if objects.fields:
+            objects.update(self.client, one)
+            objects.read(self.client, one)  # a later request may replace or delete this value
+        if objects.can_delete and (lap + 1) % TURNS_PER_DELETION == 0:
+            own.remove(one)
+            objects.delete(self.client, one)

@@ -1,0 +1,355 @@
+"""One resource in the process that reads: its proof, and the final reads of its objects with their creators' logins."""
+
+import json
+from bisect import bisect_right, insort
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from dataclasses import asdict
+from typing import Any, Final
+from urllib.parse import quote
+
+import gevent
+import requests
+from gevent.lock import RLock
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
+from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.ledgers import LedgerLog
+from swarmproof.records.histories.operations import OK
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, describe
+from swarmproof.workloads.ledger.readers.read_writes import Write
+from swarmproof.workloads.ledger.readers.reader import Reader
+from swarmproof.workloads.resources.api import Api, Exchange
+from swarmproof.workloads.resources.clients import covered
+from swarmproof.workloads.resources.declaration import Declaration
+from swarmproof.workloads.resources.documents import (
+    MISSING,
+    is_token,
+    leaves,
+    new_id,
+    token,
+    value_at,
+    with_new_tokens,
+    with_value,
+)
+from swarmproof.workloads.resources.logins import Login
+from swarmproof.workloads.resources.proof import Objects, ResourceProof, Unproved, prove_resource
+from swarmproof.workloads.resources.routes import Matcher, key_of
+from swarmproof.workloads.resources.turns import TURNS
+
+#: During the load, which may disturb a proof. One more is made after it.
+_MAX_PROOFS: Final = 3
+#: So many of a user's objects are tried as the control, before one is created.
+_CONTROLS: Final = 5
+#: A ref begins with the random name of its user.
+_USER_LENGTH: Final = 13
+#: So many logins keep their connections during a read.
+_MAX_SESSIONS: Final = 32
+_NAMES: Final = ("name", "slug")
+_REFUSALS: Final = (400, 409, 422)
+
+
+class _Client(ReadClient):
+    """`scope` and `login` may write with it, beside the load."""
+
+    def send(self, request: Any, **options: Any) -> Any:
+        with TURNS.take(request.method, is_own=True):
+            return super().send(request, **options)
+
+
+class Auditor:
+    """Serves one test. It drives the ledger's reader. All resources share `proving`, so that proofs take turns."""
+
+    def __init__(self, declared: Declaration, phase: FinalReadPhase, log: EventLog, proving: RLock) -> None:
+        self.declared, self.phase, self.log, self.name = declared, phase, log, declared.ledger.name
+        self.proof: ResourceProof | None = None
+        self.failure = "the script created no object; check the paths, and use self.client"
+        #: By user, the refs from which on each of its logins was used.
+        self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)
+        #: The first successful creates that were reported: the ref, the scope and the body.
+        self._examples: list[tuple[str, dict[str, Any], Any]] = []
+        self._given_scope: dict[str, Any] | None = None
+        self._given_login: Login | None = None
+        self._renews_all = False
+        self._proofs, self._lock, self._proving = 0, RLock(), proving
+        self._attempt: gevent.Greenlet | None = None
+        #: For the current read: by path, the ref of its latest create; and by login, its paths and its session.
+        self.refs: dict[str, str] = {}
+        self._paths: dict[Login | None, list[str]] = {}
+        self._apis: dict[Login, Api] = {}
+        self._acknowledged: set[str] = set()
+        #: Pairs of a login and a creator whose objects it has read.
+        self._can_read: set[tuple[Login, Login | None]] = set()
+        self._borrowed: set[str] = set()
+        #: The keys of the objects that a final read showed, and swarmproof's own objects.
+        self._present: dict[str, None] = {}
+        self._own: list[Objects] = []
+
+    def receive(self, values: dict[str, Any]) -> None:
+        """Take a message of an `Observer`."""
+        ref = values["ref"]
+        if "login" in values:
+            base_url, headers, query, verify, cert, is_http2 = values["login"]
+            cert = tuple(cert) if isinstance(cert, list) else cert
+            login = Login(base_url, tuple(map(tuple, headers)), tuple(map(tuple, query)), verify, cert, is_http2)
+            insort(self._logins[ref[:_USER_LENGTH]], (ref, login), key=lambda pair: pair[0])
+        elif len(self._examples) < _MAX_PROOFS:
+            self._examples.append((ref, values["scope"], json.loads(values["body"])))
+
+    def _logins_of(self, ref: str) -> list[Login]:
+        """Return the login of that create, and then its user's latest one, in case it was renewed."""
+        known = self._logins.get(ref[:_USER_LENGTH], [])
+        at = max(0, bisect_right(known, ref, key=lambda pair: pair[0]) - 1)
+        host = self.declared.ledger.host
+        logins = [known[at][1], known[-1][1]] if known else []
+        return list(dict.fromkeys(one._replace(base_url=host or one.base_url) for one in logins))
+
+    def _logged_in(self, ref: str) -> Login:
+        if self._given_login is None:
+            assert self.declared.login is not None
+            learned = self._logins[ref[:_USER_LENGTH]][0][1]
+            with covered(), self.client(learned._replace(headers=(), query=())) as client:
+                self.declared.login(client)
+                sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create))
+                headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
+                query = tuple(dict(client.params).items())
+                self._given_login = Login(
+                    client.base_url, headers, query, client.verify or False, client.cert, learned.is_http2
+                )
+        return self._given_login
+
+    def client(self, login: Login) -> ReadClient:
+        """Return a session for the script's functions."""
+        client = _Client(self.phase.environment, self.declared.ledger.host or login.base_url)
+        client.headers.update(dict(login.headers))
+        client.params, client.verify, client.cert = dict(login.query), login.verify, login.cert
+        return client
+
+    def _example(self) -> tuple[str, dict[str, Any], Any]:
+        return self._examples[max(0, self._proofs - 1) % len(self._examples)]
+
+    def own_login(self) -> Login:
+        """Return the login for swarmproof's own objects."""
+        ref = self._example()[0]
+        login = self._logins_of(ref)[-1] if self.declared.login is None else self._logged_in(ref)
+        login.hide_secrets()
+        return login
+
+    def scope(self) -> dict[str, Any]:
+        if self.declared.scope is None:
+            return {name: self._example()[1][name] for name in self.declared.routes.scope}
+        if self._given_scope is None:
+            with covered(), self.client(self.own_login()) as client:
+                self._given_scope = dict(self.declared.scope(client))
+        return self._given_scope
+
+    def _body(self, scope: dict[str, Any]) -> Callable[[], Any]:
+        if (example := self.declared.example) is not None:
+            return lambda: example(dict(scope))
+        learned = self._example()[2]
+        if not isinstance(learned, dict):
+            raise BrokenReader("the script's creates have no JSON object as their body; pass example=")
+
+        def renewed() -> Any:
+            body = with_new_tokens(learned)
+            # If the server upserts, a repeated id or name would overwrite the script's object.
+            for name, value in leaves(learned):
+                if name in self.declared.routes.ids and not is_token(value):
+                    body = with_value(body, name, new_id(value))
+                elif isinstance(value, str) and (
+                    name.rpartition(".")[2] in _NAMES
+                    or (self._renews_all and (name in self.declared.fields or name.endswith(_NAMES)))
+                ):
+                    body = with_value(body, name, token())
+            return body
+
+        return renewed
+
+    def objects(self, login: Login, scope: dict[str, Any] | None = None) -> Objects:
+        scope = self.scope() if scope is None else scope
+        api = Api(login.session(), login.base_url)
+        self._watch(
+            objects := Objects(api, self.declared.routes, self._body(scope), scope, self.declared.ledger.within_s)
+        )
+        return objects
+
+    def _watch(self, objects: Objects) -> None:
+        self._own.append(objects)
+
+    @property
+    def is_creating(self) -> bool:
+        return any(objects.is_creating for objects in self._own)
+
+    def may_exist(self, within_s: float) -> list[str]:
+        """End the proof within that time, and return the paths of all objects that were last seen to exist."""
+        self._proofs = _MAX_PROOFS
+        if self._attempt is not None:
+            self._attempt.join(within_s)
+            self._attempt.kill(block=False)
+        return [*map(self._path_of, self._present), *(path for objects in self._own for path in objects.alive)]
+
+    def _path_of(self, key: str) -> str:
+        return quote(key) + "/" * self.declared.routes.item.endswith("/")
+
+    def prove(self, reader: Reader) -> bool:
+        """Start an attempt, which waits for its turn. Returns whether no further one is needed."""
+        if self._attempt is None or self._attempt.ready():
+            if self.proof is not None or self._proofs >= _MAX_PROOFS:
+                reader.is_proved = self.proof is not None
+                return True
+            self._attempt = gevent.spawn(self._prove, is_last=self._proofs + 1 == _MAX_PROOFS)
+        return False
+
+    def finish_proof(self) -> None:
+        """After the load."""
+        if self._attempt is not None:
+            self._attempt.join()
+        self._prove(is_last=True)
+
+    def _prove(self, *, is_last: bool) -> None:
+        if self.proof is not None or not self._examples:
+            return
+        with self._proving, self._lock:
+            if self.proof is None:
+                self._proofs += 1
+                self._try_proof()
+                if self.proof is None and is_last:
+                    self.phase.say(f"resource {self.name}: not proved: {self.failure}")
+
+    def _try_proof(self) -> None:
+        declared, routes = self.declared, self.declared.routes
+        try:
+            login, scope = self.own_login(), self.scope()
+            with login.session() as session:
+                proof = prove_resource(
+                    session, login.base_url, routes.item, create=f"{routes.create_method} {routes.create}",
+                    fields=declared.fields, example=self._body(scope), id=routes.ids or "id", update=declared.update,
+                    scope=scope, within_s=declared.ledger.within_s, watch=self._watch,
+                )  # fmt: skip
+        except Exception as error:  # from the script's functions
+            self.failure, self._given_login = describe(error), None
+            return
+        self.note_left(proof.left_behind)
+        if not proof.ok:
+            self.failure, self._given_login = proof.failure, None
+            if proof.failure_status in (*_REFUSALS, 500) and declared.example is None:  # a name may have to be unique
+                self.failure += "; if the script's first body cannot be sent again, pass example="
+                self._renews_all = True
+            return
+        self.proof = proof
+        unrecorded = ("accepted", "deleted_marker", "left_behind")
+        recorded = {name: value for name, value in asdict(proof).items() if name not in unrecorded}
+        notes.add_note(self.log, self.name, notes.PROOF, **recorded)
+        LedgerLog(self.log, self.name).proof(routes.item)
+        fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
+        what = [f"{one}{fields}" if one == "update" else one for one in proof.operations]
+        self.phase.say(f"resource {self.name}: proved {'; '.join(what)} ({proof.requests} requests)")
+        for name, why in (proof.dropped | proof.unproved).items():
+            self.phase.say(f"resource {self.name}: dropped {name}: {why}")
+
+    def note_left(self, paths: Sequence[str]) -> None:
+        """Record those of swarmproof's own objects that could not be deleted."""
+        if paths:
+            notes.add_note(self.log, self.name, notes.LEFT, paths=[redact(key_of(one)) for one in paths])
+
+    def prepare(self, reader: Reader, writes: Sequence[Write]) -> None:
+        """Begin a read of these writes."""
+        if self.proof is None:
+            raise BrokenReader(self.failure)
+        reader.is_proved = True
+        self.close()
+        created = sorted((one for one in writes if one.server_id), key=lambda one: (one.status == OK, one.at_ns))
+        self.refs, self._paths = {one.key: one.ref for one in created}, {}
+        self._acknowledged = {one.ref for one in created if one.status == OK}
+        for key, ref in self.refs.items():
+            self._paths.setdefault(next(iter(self._logins_of(ref)), None), []).append(key)
+
+    def close(self) -> None:
+        for api in self._apis.values():
+            api.session.close()
+        self._apis, self._can_read = {}, set()
+
+    def entry(self, key: str) -> dict[str, Any] | None:
+        """Return the fields of an object that this test created, or None if it is absent. Raises ReadError."""
+        if key not in self.refs:
+            return None
+        assert self.proof is not None
+        logins = self._logins_of(self.refs[key])
+        if not logins and self.refs[key] in self._acknowledged and self.declared.login is None:
+            raise ReadError(f"the login that created {key} did not reach the reader; pass login=")
+        creator, errors, is_absent = next(iter(logins), None), [], False
+        # A user whose creates all failed has no known login, and none of its objects is required.
+        given = [self.own_login()] if self.declared.login is not None or not logins else []
+        for login in dict.fromkeys([*given, *logins]):
+            read = self._get(login, key)
+            if self._is_present(read):
+                self._can_read.add((login, creator))
+                self._present[key] = None
+                values = {name: value_at(read.document, name) for name in self.declared.fields}
+                return {name: value for name, value in values.items() if value is not MISSING}
+            login.hide_secrets()
+            if not self.proof.shows_absence(read.status, read.document):
+                errors.append(f"{read}{'; log in with login=' if read.status in (401, 403) else ''}")
+            elif creator and (why := self._why_blind(login, creator, key)):
+                errors.append(f"{read}, but the login may have ended, because {why}; log in with login=")
+            elif login == creator:
+                return None
+            else:
+                is_absent = True
+        if is_absent:
+            return None
+        self._given_login = None
+        raise ReadError(errors[0])
+
+    def _is_present(self, read: Exchange) -> bool:
+        assert self.proof is not None
+        is_object = read.status == 200 and isinstance(read.document, dict)
+        return is_object and not self.proof.shows_absence(read.status, read.document)
+
+    def _get(self, login: Login, key: str) -> Exchange:
+        api = self._apis.pop(login) if login in self._apis else Api(login.session(), login.base_url)
+        self._apis[login] = api  # the latest comes last
+        if len(self._apis) > _MAX_SESSIONS:
+            self._apis.pop(next(iter(self._apis))).session.close()
+        path = self._path_of(key)
+        read = api.send("GET", path)
+        if read.status == 200:
+            with self._lock:  # a control object may have had this id for a moment
+                if key in self._borrowed:
+                    return api.send("GET", path)
+        return read
+
+    def _why_blind(self, login: Login, creator: Login, key: str) -> str:
+        """Return "" if the login can now read an object of that creator, so that absence can be believed."""
+        with self._lock:
+            if (login, creator) not in self._can_read:
+                paths = self._paths[creator]
+                if login == self._given_login and len(paths) == 1:  # it has no other, so that of any user must do
+                    paths = list(self.refs)
+                others = dict.fromkeys([*paths[: -_CONTROLS - 1 : -1], *paths[:: len(paths) // _CONTROLS + 1]])
+                if not any(self._is_present(self._get(login, one)) for one in others):
+                    why = self._create_control(login, key) if login == creator else "it shows no object of that user"
+                    if why:
+                        return why
+            self._can_read.add((login, creator))
+            return ""
+
+    def _create_control(self, login: Login, key: str) -> str:
+        routes = self.declared.routes
+        beside = Matcher(routes).placeholders(quote(key))
+        why = ""
+        own = self.scope()  # it may also have values that only `example` uses
+        for scope in (own | {name: beside.get(name) for name in routes.scope}, own)[: 1 + bool(routes.scope)]:
+            objects = self.objects(login, scope)
+            try:
+                self._borrowed.add(key_of(objects.create().path))
+            except Unproved as error:
+                why = f"no control object can be read: {error}"
+            else:
+                return ""
+            finally:
+                self.note_left(objects.clean_up())
+                objects.api.session.close()
+        return why

@@ -1,0 +1,151 @@
+"""Shows the script's requests to the resources: those of Locust's and swarmproof's sessions, and any on a socket."""
+
+import contextlib
+import functools
+import json
+import re
+import socket
+import ssl
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Final, Protocol
+from urllib.parse import urlsplit
+
+from gevent import getcurrent
+from locust import events
+
+from swarmproof.load.locust_adapter.http_clients.session_calls import intercept, intercept_stock_sessions
+from swarmproof.records.recorder import recorder
+from swarmproof.workloads.resources.api import parsed
+from swarmproof.workloads.resources.documents import MISSING, value_at
+from swarmproof.workloads.resources.relations import RELATIONS, item_at, parents_in, references_in
+from swarmproof.workloads.resources.turns import TURNS
+
+_REQUEST_LINE: Final = re.compile(rb"(POST|PUT|PATCH|DELETE) (?:https?://[^/ ]+)?(/[^ ?#]{0,2000})")
+_OWN_CLIENT: Final = "swarmproof.users.http.session"
+
+
+@dataclass(slots=True)
+class Call:
+    """One call of a session's `request`."""
+
+    session: Any
+    arguments: Mapping[str, Any]
+    method: str
+    #: Without a login; the path of the session's host; and the whole path.
+    origin: str
+    prefix: str
+    path: str
+    has_query: bool
+
+    def body(self) -> Any:
+        """Return the JSON body, or None if it has another or none. Streams are left unread."""
+        data = self.arguments.get("data")
+        if data or self.arguments.get("files"):
+            return parsed(data) if isinstance(data, str | bytes | bytearray) else None
+        try:
+            return json.loads(json.dumps(self.arguments.get("json")))
+        except (TypeError, ValueError):  # the client will say so
+            return None
+
+    def document(self, response: Any) -> Any:
+        return None if self.arguments.get("stream") or not response.status_code else parsed(response.content)
+
+
+class Watcher(Protocol):
+    def owns(self, call: Call) -> bool:
+        """Return whether the path is that of its creates, or of one of its objects."""
+
+    def around(self, call: Call, send: Callable[[], Any], *, is_owned: bool) -> Any:
+        """Send the request, and return its response. `is_owned`: some resource owns it."""
+
+    def on_socket(self, method: str, path: str) -> None:
+        """Another client is sending a writing request."""
+
+
+#: By the name of the resource.
+WATCHERS: Final[dict[str, Watcher]] = {}
+#: The greenlets whose traffic is accounted for.
+_COVERED: Final[set[Any]] = set()
+
+
+@contextlib.contextmanager
+def covered() -> Iterator[None]:
+    """The requests in this block are not taken for those of another client."""
+    greenlet = getcurrent()
+    is_outermost = greenlet not in _COVERED
+    _COVERED.add(greenlet)
+    try:
+        yield
+    finally:
+        if is_outermost:
+            _COVERED.discard(greenlet)
+
+
+def _text(value: Any) -> str:
+    return value.decode(errors="replace") if isinstance(value, bytes) else str(value)
+
+
+def _on_call(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -> Any:
+    if recorder.events is None or getcurrent() in _COVERED:
+        return send()
+    url, base = _text(arguments.get("url")), str(session.base_url or "")
+    try:
+        parts = urlsplit(url if url.lower().startswith(("http://", "https://")) else base + url)
+        prefix = urlsplit(base).path.rstrip("/")
+    except ValueError:
+        return send()
+    origin, path = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}", re.sub("//+", "/", parts.path)
+    has_query = bool(parts.query or arguments.get("params"))
+    call = Call(session, arguments, _text(arguments.get("method")).upper(), origin, prefix, path, has_query)
+    is_owned = any(watcher.owns(call) for watcher in WATCHERS.values())
+    for watcher in WATCHERS.values():
+        send = functools.partial(watcher.around, call, send, is_owned=is_owned)
+    with covered(), TURNS.take(call.method, is_own=False):
+        response = send()
+    if call.method == "POST" and not is_owned and 200 <= (response.status_code or 0) < 300:
+        _note_other_object(call, response)
+    return response
+
+
+def _note_other_object(call: Call, response: Any) -> None:
+    """An object of no declared resource may lie between one that is deleted and one that is checked."""
+    document = call.document(response)
+    made = next((one for one in (value_at(document, "id"), value_at(document, "data.id")) if one is not MISSING), None)
+    if type(made) in (int, str):
+        item = item_at(f"{call.path.rstrip('/')}/{made}")
+        RELATIONS.note(item, [*parents_in(call.path), *references_in(call.body())])
+
+
+def _watching(send: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(send)
+    def watched(self: Any, data: Any, *arguments: Any, **named: Any) -> Any:
+        if getcurrent() not in _COVERED and recorder.events is not None:
+            is_bytes = isinstance(data, bytes | bytearray)
+            if match := _REQUEST_LINE.match(data) if is_bytes else None:
+                for watcher in WATCHERS.values():
+                    watcher.on_socket(match[1].decode(), match[2].decode("latin-1"))
+        return send(self, data, *arguments, **named)
+
+    return watched
+
+
+@functools.cache
+def _watch_own_client() -> None:
+    intercept(sys.modules[_OWN_CLIENT].FastHttpSession, _on_call)
+
+
+def _on_test_start(**_: Any) -> None:
+    if _OWN_CLIENT in sys.modules:  # importing it would add command-line options
+        _watch_own_client()
+
+
+@functools.cache
+def watch_clients() -> None:
+    """From now on, in this process."""
+    intercept_stock_sessions(_on_call)
+    events.test_start.add_listener(_on_test_start)
+    for owner in (socket.socket, ssl.SSLSocket):
+        for name in ("send", "sendall"):
+            setattr(owner, name, _watching(getattr(owner, name)))

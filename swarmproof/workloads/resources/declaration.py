@@ -1,0 +1,24 @@
+"""The validated arguments of a `Resource`."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any
+
+from swarmproof.workloads.ledger.ledger import Ledger
+from swarmproof.workloads.resources.routes import Routes
+
+
+@dataclass(frozen=True)
+class Declaration:
+    """`ledger` has the name, the host, the deadline and the statuses."""
+
+    ledger: Ledger
+    routes: Routes
+    fields: tuple[str, ...]
+    update: str | None
+    #: It takes the scope.
+    example: Callable[[dict[str, Any]], Any] | None
+    scope: Callable[[Any], Any] | None
+    listing: Callable[[Any], Iterable[Any]] | str | None
+    login: Callable[[Any], Any] | None
+    races: bool

@@ -1,0 +1,162 @@
+"""The steps of the resources around the final read of the ledgers: a late proof before it, lists and races after it."""
+
+import itertools
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import asdict
+from typing import Any, ClassVar, Final
+
+from gevent.lock import RLock
+
+from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.entry_values import digest_of, token_of
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.ledgers import LedgerLog
+from swarmproof.workloads.ledger.invariant_checks.invariants import InvariantFinalReader
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
+from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader
+from swarmproof.workloads.resources.api import Api
+from swarmproof.workloads.resources.auditor import Auditor
+from swarmproof.workloads.resources.declaration import Declaration
+from swarmproof.workloads.resources.documents import is_token, leaves, value_at
+from swarmproof.workloads.resources.logins import mail
+from swarmproof.workloads.resources.races import Budget, RaceResult, Races
+from swarmproof.workloads.resources.routes import key_of
+from swarmproof.workloads.resources.turns import TURNS
+
+_PROCESS: Final = "resource-reads"
+#: So many objects of a list are looked at, and so many that no create accounts for are recorded.
+_MAX_LISTED: Final = 200_000
+_MAX_STRANGERS: Final = 5000
+
+
+class ResourceProofs(FinalReader):
+    """Gives each resource its auditor, and proves those that the load left no time for."""
+
+    kind = "resources"
+    rank = LedgerFinalReader.rank - 1
+    resources: ClassVar[dict[str, Declaration]] = {}
+    #: Those of the current test.
+    auditors: ClassVar[dict[str, Auditor]] = {}
+
+    def __init__(self, phase: FinalReadPhase) -> None:
+        super().__init__(phase)
+        log = EventLog(phase.run.events_dir / f"{_PROCESS}.msgpack", _PROCESS)
+        proving, TURNS.runner = RLock(), phase.environment.runner
+        for name, declared in self.resources.items():
+            auditor = self.auditors[name] = declared.ledger._driver = Auditor(declared, phase, log, proving)
+            mail().receivers[name] = auditor.receive
+            LedgerLog(log, name)._declare_edits(reads_may_be_stale=True)
+            races = list(notes.RACE_KINDS) if declared.races else []
+            notes.add_note(log, name, notes.PLAN, races=races, has_list=declared.listing is not None)
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        return list(cls.resources)
+
+    def read(self) -> None:
+        for auditor in self.auditors.values():
+            auditor.finish_proof()
+
+
+class ResourceRaces(FinalReader):
+    """Comes last, so that no other check sees its objects."""
+
+    kind = ResourceProofs.kind
+    rank = InvariantFinalReader.rank + 1
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        return list(ResourceProofs.resources)
+
+    def read(self) -> None:
+        auditors = list(ResourceProofs.auditors.values())
+        try:
+            for auditor in auditors:
+                auditor.close()
+                if auditor.proof and auditor.declared.listing is not None:
+                    _read_list(auditor)
+            raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
+            budget = Budget(len(raced) * len(notes.RACE_KINDS))
+            for auditor in raced:
+                if search := os.environ.get(notes.SEARCH_VARIABLE):
+                    _omit_races(auditor, f"`{search}` tries no races; `swarmproof run` does")
+                else:
+                    _race(auditor, budget)
+        finally:
+            for log in {auditor.log for auditor in auditors}:
+                log.close()
+
+
+def _omit_races(auditor: Auditor, why: str) -> None:
+    for race in notes.RACE_KINDS:
+        notes.add_note(auditor.log, auditor.name, notes.RACE, **asdict(RaceResult(race, why_not=why)))
+
+
+def _race(auditor: Auditor, budget: Budget) -> None:
+    assert auditor.proof is not None
+    auditor.phase.say(f"resource {auditor.name}: trying races")
+    for race in notes.RACE_KINDS:
+        try:
+            login = auditor.own_login()
+            objects = auditor.objects(login)
+            with objects.api.session, login.session() as second:
+                races = Races(objects, Api(second, login.base_url), auditor.proof, auditor.declared.ledger.within_s)
+                try:
+                    result = races.run(race, budget.next_race())
+                finally:
+                    auditor.note_left(objects.clean_up())
+        except Exception as error:  # from the script's functions
+            result = RaceResult(race, problem=describe(error))
+        notes.add_note(auditor.log, auditor.name, notes.RACE, **asdict(result))
+
+
+def _read_list(auditor: Auditor) -> None:
+    """Record the tokens of the listed objects whose ids no create returned."""
+    declared, problem = auditor.declared, ""
+    strangers: dict[str | int, dict[str, str]] = {}
+    known = {key.rpartition("/")[2] for key in auditor.refs}
+    id_path = declared.routes.ids[-1] if declared.routes.ids else declared.routes.names[-1]
+    try:
+        with auditor.client(auditor.own_login()) as client:
+            for row in itertools.islice(_rows(auditor, client), _MAX_LISTED):
+                if not isinstance(row, dict) or type(name := _member(row, id_path)) not in (str, int):
+                    raise BrokenReader(f"list= must give objects that have their {id_path}")
+                if key_of(str(name)) not in known and len(strangers) < _MAX_STRANGERS:
+                    values = {field: _member(row, field) for field in declared.fields}
+                    strangers[name] = {
+                        field: digest_of(token_of(one)) for field, one in values.items() if is_token(one)
+                    }
+    except Exception as error:
+        problem = describe(error)
+    notes.add_note(
+        auditor.log, auditor.name, notes.LIST, strangers=list(filter(None, strangers.values())), problem=problem
+    )
+
+
+def _member(row: dict[str, Any], path: str) -> Any:
+    """The rows of a list often lack the envelope of a single object, such as "data"."""
+    first, _, rest = path.partition(".")
+    return value_at(row, rest if rest and first not in row else path)
+
+
+def _rows(auditor: Auditor, client: Any) -> Iterable[Any]:
+    listing = auditor.declared.listing
+    if not isinstance(listing, str):
+        assert listing is not None
+        return listing(client)
+    path = listing.removeprefix("GET ")
+    for name, value in auditor.scope().items():
+        path = path.replace(f"{{{name}}}", str(value))
+    document = client.get(path).json()
+    lists = [document] if isinstance(document, list) else [one for _, one in leaves(document) if isinstance(one, list)]
+    if len(lists) != 1:
+        raise BrokenReader(f"GET {path} did not return one list; pass a function as list=")
+    return lists[0]
+
+
+def register(declared: Declaration) -> None:
+    """Have the resource proved and raced in every test from now on."""
+    ResourceProofs.resources[declared.ledger.name] = declared
+    READERS.update((ResourceProofs, ResourceRaces))

@@ -1,0 +1,122 @@
+"""The logins with which the script created its objects. An object may be visible to its creator alone.
+
+They stay in memory: workers send them to the master in Locust's messages, and the history has only their random names.
+"""
+
+import functools
+import re
+from collections.abc import Callable
+from typing import Any, Final, NamedTuple
+from urllib.parse import parse_qsl, urlsplit
+
+import requests
+from locust import events
+from locust.runners import MasterRunner, WorkerRunner
+
+from swarmproof.core.redaction.known import remember_secret
+from swarmproof.core.redaction.names import may_be_secret
+from swarmproof.workloads.ledger.readers.read_client import _use_prior_knowledge
+from swarmproof.workloads.resources.clients import Call, covered
+from swarmproof.workloads.resources.turns import TURNS
+
+_MESSAGE: Final = "swarmproof-resource"
+#: The headers that belong to one request.
+_NOT_LOGIN: Final = re.compile(
+    r"content-|if-|accept-encoding|transfer-encoding|host$|connection$|expect$|prefer$"
+    r"|.*(?:idempotency|request-?id|correlation|trace)"
+)
+#: A shorter secret would hide ordinary words in reports.
+_MIN_SECRET_LENGTH: Final = 8
+#: A value that may be a session's token, whatever its header is called.
+_RANDOM: Final = re.compile(r"(?=.*\d)(?=.*[A-Za-z])[\w.=+-]+")
+
+
+class Login(NamedTuple):
+    """How a user reaches the resource."""
+
+    base_url: str
+    headers: tuple[tuple[str, str], ...]
+    query: tuple[tuple[str, str], ...]
+    verify: bool | str
+    cert: Any
+    is_http2: bool = False
+
+    @classmethod
+    def of(cls, call: Call, response: Any, base_url: str) -> "Login":
+        session, request = call.session, (getattr(response, "history", None) or [response])[0].request
+        headers = {str(name).lower(): str(value) for name, value in request.headers.items()}
+        if isinstance(session, requests.Session):
+            verify, cert = call.arguments.get("verify", session.verify), call.arguments.get("cert", session.cert)
+            url = request.url
+        else:
+            verify, cert, url = not getattr(session.user, "insecure", True), None, request.url
+            if session.auth_header:
+                headers.setdefault("authorization", session.auth_header)
+            host = urlsplit(base_url).hostname or ""
+            cookies = [one for one in session.cookiejar if one.domain.lstrip(".").removesuffix(".local") in host]
+            if cookies:
+                headers.setdefault("cookie", "; ".join(f"{one.name}={one.value}" for one in cookies))
+        kept = sorted(pair for pair in headers.items() if not _NOT_LOGIN.match(pair[0]))
+        query = tuple(parse_qsl(urlsplit(str(url)).query)) if call.method in ("POST", "PUT") else ()
+        verify = verify if isinstance(verify, bool) else str(verify)
+        return cls(base_url, tuple(kept), query, verify, cert, getattr(response, "http_version", "") == "HTTP/2")
+
+    def session(self) -> "OwnSession":
+        session = OwnSession()
+        if self.is_http2:
+            _use_prior_knowledge(session, self.base_url)
+        session.headers.update(dict(self.headers))
+        session.params, session.verify = dict(self.query), self.verify
+        session.cert = tuple(self.cert) if isinstance(self.cert, list) else self.cert
+        return session
+
+    def hide_secrets(self) -> None:
+        """A server's reply, which reports quote, may repeat them."""
+        for name, value in (*self.headers, *self.query):
+            parts = [one.partition("=")[2] for one in value.split("; ")] if name == "cookie" else value.split()[-1:]
+            is_named = name in ("cookie", "authorization") or may_be_secret(name)
+            for part in parts:
+                if len(part) >= _MIN_SECRET_LENGTH and (is_named or _RANDOM.fullmatch(part)):
+                    remember_secret(part)
+
+
+class OwnSession(requests.Session):
+    """For swarmproof's own requests, which are neither in the statistics nor taken for the script's."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.trust_env = False  # as in Locust's clients
+
+    def send(self, request: Any, **options: Any) -> requests.Response:
+        with covered(), TURNS.take(request.method, is_own=True):
+            return super().send(request, **options)
+
+
+class Mail:
+    """Carries what a process with users has learned to the process that reads."""
+
+    def __init__(self) -> None:
+        #: By the name of the resource.
+        self.receivers: dict[str, Callable[[dict[str, Any]], None]] = {}
+        self._runner: Any = None
+        events.init.add_listener(self._on_init)
+
+    def _on_init(self, environment: Any, **_: Any) -> None:
+        self._runner = environment.runner
+        if isinstance(self._runner, MasterRunner):
+            self._runner.register_message(_MESSAGE, lambda msg, **_: self._deliver(msg.data))
+
+    def send(self, resource: str, **values: Any) -> None:
+        if isinstance(self._runner, WorkerRunner):
+            self._runner.send_message(_MESSAGE, {"resource": resource, **values})
+        else:
+            self._deliver({"resource": resource, **values})
+
+    def _deliver(self, values: dict[str, Any]) -> None:
+        if receiver := self.receivers.get(values["resource"]):
+            receiver(values)
+
+
+@functools.cache
+def mail() -> Mail:
+    return Mail()

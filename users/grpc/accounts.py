@@ -1,0 +1,173 @@
+"""When the calls of a channel are due, and how they are recorded."""
+
+from time import monotonic_ns
+from typing import TYPE_CHECKING, Any, Final
+
+import gevent
+from gevent import getcurrent
+
+from swarmproof.load.client import BaseClient
+from swarmproof.load.locust_adapter.task_starts import note_request, note_request_end
+from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout, _GivenUp
+from swarmproof.load.timing.open_load import OpenPace
+from swarmproof.load.timing.pace import REFUSED_PAUSE_S, Pace, _end_wait
+from swarmproof.records.measurements.violations import SHAPE
+from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.tracking.stream_life import StreamLife, never_began
+from swarmproof.users.grpc.failures import BadStatus, Cancelled, GivenUp, Malformed
+from swarmproof.users.grpc.rpc import Rpc
+
+if TYPE_CHECKING:
+    from swarmproof.users.grpc.background import BackgroundRpc
+
+_BREAKER_OPEN: Final = "the circuit breaker is open"
+
+
+class Accounts:
+    """Those of a channel outside the load, which record nothing."""
+
+    def intended(self) -> int:
+        """Return when the current greenlet's next call is due; in open load, wait until then."""
+        return monotonic_ns()
+
+    def perform(self, rpc: Rpc) -> None:
+        """Run a call to its end, and record it."""
+        rpc.run()
+
+    def life_of(self, rpc: Rpc) -> StreamLife | None:
+        """The head of a streamed response has arrived. This runs in the event loop."""
+        return None
+
+    def on_streaming(self, rpc: "BackgroundRpc") -> None:
+        """A stream that has a `life` is still open after its head."""
+
+    def after_start(self) -> None:
+        """The current greenlet has started a call, and goes on without its response."""
+
+    def after_wait(self, rpc: Rpc, arrived_ns: int) -> None:
+        """What the current greenlet was waiting for arrived at this time."""
+
+
+class LoadAccounts(Accounts):
+    """Those of a user. Its lanes share the channel and the stubs, so the current greenlet tells whose pace applies.
+
+    A greenlet that a task has spawned runs beside its lane, and must not move that lane's clock.
+    """
+
+    def __init__(self, client: BaseClient) -> None:
+        self._recording = client.recording
+        self._first = client
+        self._lanes: dict[Any, BaseClient] = {}
+        #: The clients of lanes whose greenlets are not known yet.
+        self.new_lanes = [client]
+
+    def _lane_of(self, greenlet: Any) -> BaseClient | None:
+        if self.new_lanes:
+            self._lanes |= {one.user.greenlet: one for one in self.new_lanes if one.user.greenlet is not None}
+            self.new_lanes = [one for one in self.new_lanes if one.user.greenlet is None]
+        return self._lanes.get(greenlet)
+
+    def intended(self) -> int:
+        current = getcurrent()
+        if (lane := self._lanes.get(current) or self._lane_of(current)) is not None:
+            return lane.pace.intended()
+        if any(getattr(one, "greenlet", None) is current for one in getattr(current, "args", ())):
+            raise RuntimeError("this stub is on the channel of another user; make each user's stubs in its on_start")
+        pace = next(filter(None, map(self._lanes.get, lineage(current))), self._first).pace
+        if isinstance(pace, OpenPace):
+            return pace.intended()
+        now_ns = monotonic_ns()
+        return now_ns - note_request(current, now_ns)
+
+    def after_start(self) -> None:
+        recorder._has_background_calls = True
+        if (lane := self._lanes.get(getcurrent())) is not None:
+            Pace.returned(lane.pace, monotonic_ns())  # the caller goes on, but for a schedule the call has not ended
+            lane.pace.has_yielded = False
+
+    def after_wait(self, rpc: Rpc, arrived_ns: int) -> None:
+        current = getcurrent()
+        was_not_sent = not rpc.call_ns and rpc.is_over
+        if (lane := self._lanes.get(current)) is not None:
+            pace = lane.pace
+            pace.returned(arrived_ns if arrived_ns > pace.ready_ns else pace.ready_ns, current)
+            if was_not_sent:
+                pace.refused()
+        else:
+            note_request_end(current, arrived_ns or monotonic_ns())
+            if was_not_sent:
+                gevent.sleep(REFUSED_PAUSE_S)
+
+    def perform(self, rpc: Rpc) -> None:
+        recording = self._recording
+        if recording.breaker is not None and recording.refuses():
+            rpc.abort(ConnectFailed(_BREAKER_OPEN))
+            if rpc.observer is not None:
+                rpc.observer.on_end(rpc)
+            return
+        try:
+            rpc.run()
+        finally:
+            if rpc.method.streams_responses:
+                self._record_stream(rpc)  # type: ignore[arg-type]  # it runs in the background
+            else:
+                self._record(rpc, rpc.return_ns)
+
+    def _record(self, rpc: Rpc, answered_ns: int) -> None:
+        recording, name, failure = self._recording, rpc.method.path, rpc.failure
+        if failure is None or rpc.is_expected:
+            recording.succeeded(
+                name, rpc.intended_ns, rpc.call_ns, answered_ns, length=rpc.received_bytes, response=rpc.response
+            )
+        elif isinstance(failure, GivenUp):
+            _end_wait()
+            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, _GivenUp())
+        elif isinstance(failure, Cancelled):
+            recording.cancelled(name, rpc.unanswered_since_ns(), call_ns=rpc.call_ns)
+        else:
+            self._note_violation(rpc)
+            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, failure)
+
+    def _note_violation(self, rpc: Rpc) -> None:
+        if isinstance(rpc.failure, Malformed):
+            detail, label = rpc.failure.detail, rpc.connection.label
+            self._recording.violation(SHAPE, rpc.method.path, detail, request_id=rpc.id, connection=label)
+
+    # -- a streamed response counts as a request at its head, and is failed afterwards if need be -------------------
+
+    def life_of(self, rpc: Rpc) -> StreamLife:
+        head_ns = max(rpc.connection.heard_ns, rpc.sent_ns)
+        life = StreamLife(self._recording.operation(rpc.method.path), rpc.intended_ns, head_ns)
+        life.expect_events()
+        return life
+
+    def on_streaming(self, rpc: "BackgroundRpc") -> None:
+        self._recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns or rpc.sent_ns, rpc.head_ns)
+
+    def _record_stream(self, rpc: "BackgroundRpc") -> None:
+        life, failure, recording = rpc.life, rpc.failure, self._recording
+        has_failed = not (failure is None or rpc.is_expected or isinstance(failure, Cancelled))
+        if life is None:
+            self._record(rpc, rpc.return_ns)
+            if failure is None:  # a response of trailers only
+                self.life_of(rpc).complete(rpc.return_ns)
+            elif has_failed or isinstance(failure, GivenUp):
+                is_timeout = isinstance(failure, ReplyTimeout | GivenUp)
+                never_began(recording.operation(rpc.method.path), rpc.intended_ns, rpc.return_ns, is_timeout=is_timeout)
+            return
+        if not rpc.is_counted:
+            if has_failed:
+                self._record(rpc, rpc.return_ns)
+            else:
+                recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns, rpc.head_ns)
+        elif has_failed and failure is not None:
+            self._note_violation(rpc)
+            recording._fail_afterwards(rpc.method.path, rpc.head_ns, failure)
+        if has_failed:
+            (life.fail if isinstance(failure, BadStatus) else life.cut)(rpc.return_ns)
+        elif failure is None or isinstance(failure, BadStatus):
+            life.complete(rpc.return_ns)
+            life.end_events()
+        else:
+            life.leave()

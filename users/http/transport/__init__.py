@@ -1,0 +1,1 @@
+"""The connections of an HTTP user, and the round trips on them."""
