@@ -11,7 +11,7 @@ unexport $(filter PYTHON%,$(.VARIABLES))
 JOBS ?= 3
 
 # Offline tests of the codecs, records, plans and checkers.
-QUICK := $(addprefix tests/,core judge/checks outages plan protocols records)
+QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
 .PHONY: setup demo shop quick test test-extended test-root test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
 
@@ -97,7 +97,7 @@ lint: setup
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
 
 soak: setup
-	@$(BIN)/python -m tests.raft_simulator --seeds $(or $(SEEDS),20000) --jobs 2
+	@$(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2
 	@$(BIN)/python -m pytest --job soak
 
 soak-truth: setup
@@ -108,7 +108,7 @@ soak-judge: setup
 	@$(BIN)/python -m tests.judge.transactions.agreement --histories $(or $(HISTORIES),100000) --jobs 2
 
 soak-disk: setup
-	@$(BIN)/python -m tests.disks.model --examples $(or $(EXAMPLES),20000)
+	@$(BIN)/python -m tests.targets.fuse.model --examples $(or $(EXAMPLES),20000)
 
 soak-power: setup
 	@$(BIN)/swarmproof run hundred-power-cuts
@@ -121,10 +121,10 @@ soak-shop: setup
 	@set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
 
 soak-rollout: setup
-	@.ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.kubernetes.shop $(or $(RUNS),10)
+	@.ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.systems.kubernetes.shop $(or $(RUNS),10)
 
 soak-search: setup
-	@$(BIN)/python -m tests.search.soak
+	@$(BIN)/python -m tests.running.search.soak
 
 soak-healthy: setup
 	@$(BIN)/python -m tests.ground_truth.healthy

@@ -18,8 +18,8 @@ from typing import Final
 import psutil
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.kubernetes import images
-from tests.kubernetes.cluster import CONTEXT, NODE, new_namespace
+from tests.systems.kubernetes import images
+from tests.systems.kubernetes.cluster import CONTEXT, NODE, new_namespace
 
 #: Workers, and ledger writes a second of all together.
 CASES: Final = {"one": (1, 6), "six": (6, 6), "busy": (1, 300)}
@@ -55,7 +55,7 @@ def measure(workers: int, rate: int, folder: Path, settings: list[str]) -> str:
     command = [sys.executable, "-m", "swarmproof", "run", "locustfile.py", "--quiet", f"--host=http://{NODE}:{port}"]
     command += [f"--workers={workers}", "--users=12", f"--rate={rate}/s", f"--run-time={SETTLE_S + WINDOW_S + 1:g}s"]
     with log.open("wb") as output:
-        serve = [sys.executable, "-m", "tests.kubernetes.order_server"]
+        serve = [sys.executable, "-m", "tests.systems.kubernetes.order_server"]
         server = subprocess.Popen(serve, stdout=output, env=os.environ | {"PORT": str(port)})
     child = subprocess.Popen([*command, *settings], cwd=folder, stdout=sys.stderr)
     try:

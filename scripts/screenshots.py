@@ -19,9 +19,9 @@ from typing import Any
 from playwright.sync_api import Page, expect
 
 from benchmarks import capacity
-from tests.browser import chromium
-from tests.leftovers import Command
-from tests.processes import ROOT, wait_until
+from tests.support.browser import chromium
+from tests.support.leftovers import Command
+from tests.support.processes import ROOT, wait_until
 
 IMAGES = ROOT / "docs" / "images"
 #: A README is read over slow lines, too.

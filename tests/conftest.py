@@ -26,7 +26,7 @@ from _pytest.faulthandler import fault_handler_stderr_fd_key
 from hypothesis import HealthCheck, settings
 
 from swarmproof.core.redaction.known import forget
-from tests import components, jobs, performance, resume
+from tests.support import components, jobs, performance, resume
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")
@@ -36,7 +36,7 @@ settings.register_profile("quick", settings.get_profile("repeatable"), max_examp
 LONGEST_FIRST = (
     "running/test_run.py",
     "examples/",
-    "fleet/",
+    "load/fleet/",
     "load/timing/",
     "documents/",
     "load/engine/",
@@ -45,14 +45,15 @@ LONGEST_FIRST = (
     "locustfiles/",
     "running/",
     "faults/",
-    "dishonest/",
+    "users/dishonest/",
     "users/",
-    "new/",
-    "seeds/",
-    "zoo/",
+    "commands/new/",
+    "end_to_end/seeds/",
+    "commands/zoo/",
     "targets/",
     "servers/",
-    "test_",
+    "project/",
+    "compat/",
 )
 
 

@@ -9,7 +9,7 @@ import pytest
 from benchmarks.disks import Slice, file_clients, load, row
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.runtime.guard import Guard
-from tests.components import require_disks
+from tests.support.components import require_disks
 
 
 def test_neighbours_are_compared() -> None:

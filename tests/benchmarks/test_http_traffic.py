@@ -16,7 +16,7 @@ from benchmarks.http_traffic.measure import Cost, check_counts
 from benchmarks.http_traffic.nginx import Counters, serving
 from benchmarks.http_traffic.tables import costs_table
 from benchmarks.http_traffic.traffic import ROWS, InvalidRun
-from tests.components import require
+from tests.support.components import require
 
 #: The benchmark against an nginx whose bodies end with a second, wrong id.
 WRONG_IDS = """

@@ -12,7 +12,7 @@ from benchmarks.long_run import generate
 from swarmproof.judge import judge
 from swarmproof.report.text import progress_bar
 from swarmproof.report.text.printer import Printer
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 @pytest.mark.parametrize("is_terminal", [False, True])

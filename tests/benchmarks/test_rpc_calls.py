@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
-from tests.components import require
-from tests.processes import ROOT
+from tests.support.components import require
+from tests.support.processes import ROOT
 
 pytestmark = pytest.mark.extended
 

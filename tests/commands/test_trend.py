@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from swarmproof.records.measurements.performance_report import Samples, performance_report, write_report
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def trend(*paths: Path) -> "subprocess.CompletedProcess[str]":

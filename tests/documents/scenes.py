@@ -367,11 +367,11 @@ SCENES["workflows"] = Scene(
     ),
 )
 NEW_API = 'swarmproof new api http://127.0.0.1:8080/openapi.json --header "Authorization: Bearer $TOKEN"'
-#: Races take long, and tests/new/api runs the plans.
+#: Races take long, and tests/commands/new/api runs the plans.
 SCENES["apis"] = Scene(
     "docs/guides/apis.md",
     (
-        Step("", "cp tests/new/api/application.py app.py"),
+        Step("", "cp tests/commands/new/api/application.py app.py"),
         Step("", "python app.py 8080", stays="listening"),
         Step(NEW_API, f"TOKEN=k9Qw7ZpX2mVb4TnR; {NEW_API} --yes", ("the quarter is closed", "proved 3 of 4")),
         Step(
@@ -411,14 +411,14 @@ ELSEWHERE = {
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
     "swarmproof capacity locustfile.py --host http://127.0.0.1:8080 --threshold 'p99 < 200ms'": "minutes; "
-    "tests/search/test_capacity.py::test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained",
+    "tests/running/search/test_capacity.py::test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained",
     "swarmproof capacity raft-failover --threshold 'p99 < 200ms' --fault \"kill follower\" --max-rate 500": "minutes; "
-    "shorter: tests/search/test_capacity.py::test_a_fault_is_active_during_every_step",
+    "shorter: tests/running/search/test_capacity.py::test_a_fault_is_active_during_every_step",
     "swarmproof explore postgres-async --fail-fast": "a minute; `make soak-search` runs it",
     "swarmproof shrink runs/latest --write bug.toml": "minutes; on another server: "
-    "tests/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
+    "tests/running/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
     "swarmproof run bug.toml --repeat 20": "minutes; shorter: "
-    "tests/search/test_explore.py::test_repeat_varies_the_seed_and_counts_each_verdict",
+    "tests/running/search/test_explore.py::test_repeat_varies_the_seed_and_counts_each_verdict",
     "pip install 'kinto[postgresql]==26.5.0' djangorestframework==3.18.3 gunicorn": "downloads",
     "pip install prefect==3.9.8": "downloads",
     **dict.fromkeys(
@@ -433,64 +433,64 @@ ELSEWHERE = {
     ),
     "swarmproof run examples/chat/plan.toml": "20 s: tests/examples/test_chat.py::"
     "test_the_restart_cuts_answers_and_the_limits_hold",
-    "make release-check": "runs this test; tests/test_release.py runs it with other jobs",
-    "swarmproof new plan": "needs Compose; tests/containers/test_fault_runs.py",
+    "make release-check": "runs this test; tests/project/test_release.py runs it with other jobs",
+    "swarmproof new plan": "needs Compose; tests/systems/compose/test_fault_runs.py",
     "make quick": "a subset of this suite",
     "make test": "is what runs this test",
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",
     'pip install "git+$URL"': "downloads; .ci/fresh-install does it",
     "pip install './swarmproof[stores]'": "downloads; the lock installs them for the tests",
     "make shop": "a minute; tests/examples/test_shop.py runs its two plans",
-    "ENGINE_DIR=/tmp/engine .ci/containers tests/containers/test_shop.py -k lost-orders": "a CI job of its own",
+    "ENGINE_DIR=/tmp/engine .ci/containers tests/systems/compose/test_shop.py -k lost-orders": "a CI job of its own",
     "swarmproof run postgres-async": "a minute; shorter: tests/end_to_end/test_postgres.py::"
     "test_a_failover_loses_writes_unless_a_replica_has_to_have_them",
     "swarmproof up --disks raft": "not every machine can mount: tests/end_to_end/test_power.py::"
     "test_power_is_cut_by_hand_and_a_killed_supervisor_leaves_no_disk",
     "swarmproof fault power all --restart 1s": "the same test",
     "make setup": ".ci/run does it before any test",
-    "make zoo": "hours; tests/zoo/test_zoo_run.py::test_a_lie_of_the_store_is_caught runs a part",
+    "make zoo": "hours; tests/commands/zoo/test_zoo_run.py::test_a_lie_of_the_store_is_caught runs a part",
     "swarmproof zoo healthy --runs 70 --etcd-runs 30": "an hour; what it counts is in "
-    "tests/zoo/test_counting.py::test_a_healthy_run_called_invalid_is_a_false_alarm_and_an_unknown_one_is_told",
+    "tests/commands/zoo/test_counting.py::test_a_healthy_run_called_invalid_is_a_false_alarm_and_an_unknown_one_is_told",
     "swarmproof zoo run split-brain --seeds 5": "minutes; another exhibit is run by "
-    "tests/zoo/test_zoo_run.py::test_a_lie_on_the_wire_is_caught_and_its_healthy_twin_is_left_alone",
+    "tests/commands/zoo/test_zoo_run.py::test_a_lie_on_the_wire_is_caught_and_its_healthy_twin_is_left_alone",
     "docker-compose up --build --scale worker=4": "needs a daemon; "
-    "tests/containers/test_own_compose_file.py::test_a_leader_kill_under_distributed_load_is_valid has one",
+    "tests/systems/compose/test_own_compose_file.py::test_a_leader_kill_under_distributed_load_is_valid has one",
     'swarmproof run raft-failover -t 30s --fault "kill leader @10s restart 5s"': "the same, shorter: "
     "tests/running/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
     "swarmproof run raft-failover --workers 2": "tests/running/test_run.py::test_workers_share_the_load",
     "swarmproof run envelope --rate 5000": "tests/running/test_run.py::"
     "test_an_open_load_says_what_became_of_its_arrivals",
-    "swarmproof integration-test --bad-clients 200": "tests/acceptance/test_bad_clients.py::"
+    "swarmproof integration-test --bad-clients 200": "tests/commands/acceptance_tests/test_bad_clients.py::"
     "test_two_hundred_hostile_clients_attack_and_no_good_one_fails",
     "pip install './swarmproof[controls]'": "downloads; the lock installs the extra for the tests",
     "swarmproof run pysyncobj-compaction": "tests/end_to_end/test_pysyncobj.py::"
     "test_killed_during_its_log_compaction_it_is_convicted_of_a_lost_write",
-    "pip install .": "tests/plugin/test_page.py runs the commands of the page on plugins",
-    'swarmproof run notebook.toml --fault "kill notebook @2s restart 500ms"': "tests/plugin/test_page.py",
-    'swarmproof run notebook.toml --fault "file-limit notebook files=3 @2s for 1s"': "tests/plugin/test_page.py",
-    "swarmproof explore notebook.toml --kind file-limit --max-runs 2": "tests/plugin/test_page.py",
+    "pip install .": "tests/plugins/test_page.py runs the commands of the page on plugins",
+    'swarmproof run notebook.toml --fault "kill notebook @2s restart 500ms"': "tests/plugins/test_page.py",
+    'swarmproof run notebook.toml --fault "file-limit notebook files=3 @2s for 1s"': "tests/plugins/test_page.py",
+    "swarmproof explore notebook.toml --kind file-limit --max-runs 2": "tests/plugins/test_page.py",
     'swarmproof run notebook.toml -o workload=notes --fault "kill notebook @2s restart 500ms"': ""
-    "tests/plugin/test_page.py",
+    "tests/plugins/test_page.py",
     "pip install uv": "downloads",
     "pip install '.[grpc]' grpcio-tools": "downloads; the lock installs it for the tests",
     "uv pip compile --generate-hashes --no-annotate --no-header --no-emit-index-url --universal --python-version 3.11 "
     "--extra dev --extra controls --extra grpc --extra kubernetes --extra stores pyproject.toml "
     "-o requirements.lock": "asks a registry; that the lock is complete is "
-    "tests/test_deployment.py::test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked",
+    "tests/project/test_deployment.py::test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked",
     "docker build -t registry.example.com/swarmproof:1 . && docker push registry.example.com/swarmproof:1": "needs a "
-    "registry; tests/containers/test_own_compose_file.py builds the image",
+    "registry; tests/systems/compose/test_own_compose_file.py builds the image",
     "kubectl --context staging label namespace shop swarmproof/faults=allowed": "needs a cluster; "
-    "tests/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
+    "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
     ".ci/with-kubernetes DIR python -m benchmarks.pod_fleet": "minutes, and needs a cluster",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "
-    "tests/fleet/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
+    "tests/load/fleet/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
     "SWARMPROOF_WEB_PASSWORD='a good one' locust -f locustfiles/envelope.py --web-login --web-base-path /load": "in a "
-    "browser: tests/fleet/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
-    "locust --headless -u 20": "tests/fleet/test_main_job.py",
-    "locust": "tests/fleet/test_main_job.py",
-    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/fleet/test_main_job.py",
-    "locust --worker": "tests/fleet/test_main_job.py",
+    "browser: tests/load/fleet/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
+    "locust --headless -u 20": "tests/load/fleet/startup/test_main_job.py",
+    "locust": "tests/load/fleet/startup/test_main_job.py",
+    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/fleet/startup/test_main_job.py",
+    "locust --worker": "tests/load/fleet/startup/test_main_job.py",
     "make test TESTS=tests/judge": "is this suite, a part of it",
     "python -m benchmarks.targets.delays --delays constant:1 --freeze 20:2": "two minutes with the next two; shorter: "
     "tests/load/timing/test_freeze.py",
@@ -498,5 +498,5 @@ ELSEWHERE = {
     "--host tcp://127.0.0.1:PORT": "as the one before: tests/load/timing/test_freeze.py",
     "locust -f tests/load/timing/freeze_scenario.py --headless -u 40 -r 40 -t 60s --host tcp://127.0.0.1:PORT": ""
     "as the one before: tests/load/timing/test_freeze.py",
-    "cd lines && swarmproof run plan.toml": "tests/new/test_written.py::test_the_tests_that_it_writes_pass",
+    "cd lines && swarmproof run plan.toml": "tests/commands/new/test_written.py::test_the_tests_that_it_writes_pass",
 }

@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.components import require
 from tests.documents.commands import Shown, all_commands, files_of, stray_commands
 from tests.documents.scenes import ELSEWHERE, PORTS, SCENES, Scene, Step
-from tests.leftovers import MARK, await_nothing_left
-from tests.processes import ROOT, wait_until
+from tests.support.components import require
+from tests.support.leftovers import MARK, await_nothing_left
+from tests.support.processes import ROOT, wait_until
 
 SHOWN = all_commands()
 BASIC_SCENES = ("readme", "history", "servers")

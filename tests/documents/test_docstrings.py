@@ -12,7 +12,7 @@ from typing import Any
 from locust import User
 
 import swarmproof
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 #: Beyond `swarmproof.__all__`: what the manual imports, and what its classes hand to a script.
 ALSO_PUBLIC = (

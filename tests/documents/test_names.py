@@ -15,7 +15,7 @@ from swarmproof.commands.cli import app
 from swarmproof.running.plan.schema import built_in_plans
 from swarmproof.targets.stores.systems import SYSTEMS
 from tests.documents.commands import DOCUMENTS, all_commands
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 #: Options of other people's programs that the documents speak of.
 FOREIGN = frozenset({"--help", "--build", "--scale", "--html", "--require-hashes", "--coverage", "--verbose"})

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from tests.components import yaml_data
 from tests.documents.commands import all_blocks, steps_of
+from tests.support.components import yaml_data
 
 
 def test_every_command_of_the_workflows_is_where_a_runner_looks_for_it() -> None:

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from swarmproof.running.plan.schema import plan_files
-from tests.leftovers import swarmproof
+from tests.support.leftovers import swarmproof
 
 
 def run_shorter(

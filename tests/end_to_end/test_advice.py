@@ -22,8 +22,8 @@ from swarmproof.targets.stores.advice import (
     STALE_READ,
     open_advice,
 )
-from tests import components
-from tests.leftovers import swarmproof
+from tests.support import components
+from tests.support.leftovers import swarmproof
 
 Table = Mapping[str, object]
 

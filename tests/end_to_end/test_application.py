@@ -9,8 +9,8 @@ import pytest
 import swarmproof
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.components import require, require_postgres
-from tests.verdicts import code_of_run
+from tests.support.components import require, require_postgres
+from tests.support.verdicts import code_of_run
 
 SHOP = Path(__file__).with_name("shop")
 PLAN = {

@@ -18,7 +18,7 @@ from swarmproof import run_plan
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.conclusions.servers import serve
-from tests.processes import wait_until
+from tests.support.processes import wait_until
 
 SCENARIOS = Path(__file__).with_name("conclusions")
 KINDS = ("ledger", "store", "protocol", "threshold")

@@ -8,10 +8,10 @@ import pytest
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from tests.components import require
-from tests.leftovers import Command, swarmproof
-from tests.recovery import LONG, end_after_recovery
-from tests.verdicts import assert_exit
+from tests.support.components import require
+from tests.support.leftovers import Command, swarmproof
+from tests.support.recovery import LONG, end_after_recovery
+from tests.support.verdicts import assert_exit
 
 PLAN = """
 seed = 3

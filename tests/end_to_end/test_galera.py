@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.components import require_galera
 from tests.end_to_end.shorter import run_shorter
+from tests.support.components import require_galera
 
 pytestmark = pytest.mark.stores
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.components import require_nats
 from tests.end_to_end.shorter import run_shorter
-from tests.leftovers import Command, await_nothing_left, processes_with
+from tests.support.components import require_nats
+from tests.support.leftovers import Command, await_nothing_left, processes_with
 
 pytestmark = pytest.mark.stores
 

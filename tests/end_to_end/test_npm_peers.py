@@ -10,10 +10,10 @@ import pytest
 
 from swarmproof.protocols.websocket import Closed, Opened, Text, WebSocketClient
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.components import NPM_DIRECTORY, require_npm_peers
 from tests.locustfiles.runs import run_locust
-from tests.processes import Process, ServerProcess, wait_until
 from tests.servers.clients import RawClient
+from tests.support.components import NPM_DIRECTORY, require_npm_peers
+from tests.support.processes import Process, ServerProcess, wait_until
 
 DEADLINE_S = 60
 WSCAT = str(NPM_DIRECTORY / "node_modules" / "wscat" / "bin" / "wscat")

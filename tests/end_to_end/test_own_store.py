@@ -7,10 +7,10 @@ import pytest
 
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.leftovers import swarmproof
-from tests.processes import ROOT
+from tests.support.leftovers import swarmproof
+from tests.support.processes import ROOT
+from tests.support.verdicts import code_of_run
 from tests.users.store.small_store import Node, serving
-from tests.verdicts import code_of_run
 
 SMALL_USER = str(ROOT / "tests" / "users" / "store" / "small_user.py")
 SMALL_TRANSACTIONS = str(ROOT / "tests" / "users" / "store" / "small_transactions.py")

@@ -8,9 +8,9 @@ import pytest
 
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from tests.components import require_postgres
 from tests.end_to_end.shorter import run_shorter
-from tests.verdicts import assert_exit
+from tests.support.components import require_postgres
+from tests.support.verdicts import assert_exit
 
 pytestmark = pytest.mark.extended
 

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
-from tests.components import require, require_disks
 from tests.end_to_end.shorter import run_shorter
-from tests.leftovers import Command, await_nothing_left, swarmproof
-from tests.processes import process_with, wait_until
-from tests.verdicts import assert_exit
+from tests.support.components import require, require_disks
+from tests.support.leftovers import Command, await_nothing_left, swarmproof
+from tests.support.processes import process_with, wait_until
+from tests.support.verdicts import assert_exit
 
 SHORTER = {'run_time = "20s"': 'run_time = "8s"', 'at = "10s"': 'at = "4s"'}
 VERDICTS = {"redis-power": "invalid", "redis-power-safe": "valid"}

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.components import require
 from tests.locustfiles.runs import run_locust
-from tests.processes import Process, ServerProcess, wait_until
 from tests.servers.clients import EnvelopeClient, http_json, http_request
+from tests.support.components import require
+from tests.support.processes import Process, ServerProcess, wait_until
 
 # Users that do a known number of toggles and then stay: their metrics settle while they can still be scraped.
 COUNTED = """\

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
-from tests.components import require_pysyncobj
-from tests.leftovers import swarmproof
+from tests.support.components import require_pysyncobj
+from tests.support.leftovers import swarmproof
 
 pytestmark = pytest.mark.extended
 

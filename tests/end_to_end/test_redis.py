@@ -8,11 +8,11 @@ import pytest
 
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from tests.components import require
 from tests.end_to_end.shorter import run_shorter
 from tests.ground_truth.expected import check_named
-from tests.leftovers import Command, await_nothing_left, processes_with
-from tests.verdicts import assert_exit
+from tests.support.components import require
+from tests.support.leftovers import Command, await_nothing_left, processes_with
+from tests.support.verdicts import assert_exit
 
 # Long enough for the Sentinels, who replace a silent master after 2 s.
 SHORTER = {'run_time = "30s"': 'run_time = "10s"', 'at = "5s"': 'at = "1s"', 'for = "10s"': 'for = "5s"'}

@@ -9,9 +9,9 @@ from typing import Any
 
 from swarmproof import RunResult, run_plan
 from tests.ground_truth.harness import json_lines
-from tests.leftovers import MARK, await_nothing_left
-from tests.processes import ROOT
-from tests.verdicts import code_of_run
+from tests.support.leftovers import MARK, await_nothing_left
+from tests.support.processes import ROOT
+from tests.support.verdicts import code_of_run
 
 EXAMPLES = ROOT / "examples"
 

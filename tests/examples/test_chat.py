@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof import run_plan
-from tests.verdicts import code_of_run
+from tests.support.verdicts import code_of_run
 
 PLAN = Path(__file__).parents[2] / "examples/chat/plan.toml"
 

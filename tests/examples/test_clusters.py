@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.components import require, require_namespaces
 from tests.examples.cluster_runs import EXAMPLES, assert_survives_all_three_faults, run_example
+from tests.support.components import require, require_namespaces
 
 
 @pytest.mark.extended

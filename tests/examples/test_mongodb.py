@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof import RunResult
-from tests.components import require, require_namespaces
 from tests.examples.cluster_runs import EXAMPLES, log_of, losses_of, run_example
-from tests.verdicts import code_of_run
+from tests.support.components import require, require_namespaces
+from tests.support.verdicts import code_of_run
 
 pytestmark = pytest.mark.stores
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.components import require, require_postgres
+from tests.support.components import require, require_postgres
 
 pytest.register_assert_rewrite("tests.examples.shop_runs")
 

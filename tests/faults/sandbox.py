@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from tests.certificates import make_certificates
-from tests.processes import Process
+from tests.support.certificates import make_certificates
+from tests.support.processes import Process
 
 PROGRAM = [sys.executable, "-S", str(Path(__file__).with_name("payments.py"))]
 

@@ -17,8 +17,8 @@ from swarmproof.core.redaction import redact
 from swarmproof.running.plan.schema import parse_plan
 from swarmproof.targets.network.proxy.answers import Answers
 from swarmproof.targets.network.proxy.http_session import HttpSession
-from tests.certificates import make_certificates
-from tests.faults.proxy.test_http_session import GET, OK, rule, session
+from tests.support.certificates import make_certificates
+from tests.targets.network.proxy.test_http_session import GET, OK, rule, session
 
 TOKEN = "x9Kq2LmN8pRs4TuV6wYz1AbC"
 PATH = f"/services/plainword/{TOKEN}?team=blue&dry=1"

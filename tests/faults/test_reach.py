@@ -12,9 +12,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.runtime.guard import Guard
-from tests.components import require_clocks, require_disks
 from tests.faults.conftest import Harness
-from tests.processes import wait_until
+from tests.support.components import require_clocks, require_disks
+from tests.support.processes import wait_until
 
 SERVER = """
 import signal, socket, sys, time

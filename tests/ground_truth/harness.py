@@ -13,8 +13,8 @@ from typing import Any
 
 import psutil
 
-from tests.leftovers import MARK
-from tests.processes import Process, wait_until
+from tests.support.leftovers import MARK
+from tests.support.processes import Process, wait_until
 
 DEADLINE_S = 120.0
 

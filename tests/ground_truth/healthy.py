@@ -12,7 +12,7 @@ from collections import deque
 from pathlib import Path
 
 from swarmproof import PlanError, RunError, run_plan
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 BUILT_IN = """
 demo postgres-serializable redis-power-safe etcd-failover websocket-rpc postgres-sync redis-sentinel-wait f00d

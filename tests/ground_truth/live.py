@@ -14,8 +14,8 @@ from tests.ground_truth.cases import Case
 from tests.ground_truth.entries import COMMAND, SERVER, TARGET_KINDS
 from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
 from tests.ground_truth.truth import Truth
-from tests.leftovers import await_nothing_left
-from tests.processes import ROOT, wait_until
+from tests.support.leftovers import await_nothing_left
+from tests.support.processes import ROOT, wait_until
 
 USERS = 4
 RECOVERY_WITHIN_S = 3

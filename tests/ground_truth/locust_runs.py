@@ -6,7 +6,7 @@ import urllib.request
 from contextlib import closing
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.processes import Process, wait_until
+from tests.support.processes import Process, wait_until
 
 DEADLINE_S = 200
 

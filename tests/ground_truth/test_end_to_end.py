@@ -7,7 +7,6 @@ import pytest
 
 from swarmproof.judge import judge_file
 from swarmproof.report.outcome import export
-from tests import components
 from tests.ground_truth import store
 from tests.ground_truth.cases import CASES, EXTERNAL, SAMPLE, STORE_USER, WITHOUT_PLAN, Case
 from tests.ground_truth.entries import COMMAND, NO_LOST_WRITES, WORKLOADS
@@ -22,6 +21,7 @@ from tests.ground_truth.expected import (
     check_named,
 )
 from tests.ground_truth.live import USERS, LiveRun, Outcome
+from tests.support import components
 
 #: Target kind -> what skips its case where the program is not installed.
 REQUIRES = {

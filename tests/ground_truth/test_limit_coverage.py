@@ -17,7 +17,7 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
 from swarmproof.report.contents import Contents, read_contents
-from tests.ground_truth.outage_simulation import World
+from tests.ground_truth.outages.outage_simulation import World
 from tests.judge.checks.test_evidence import NOW, a_run
 from tests.judge.synthetic import S
 

@@ -16,7 +16,7 @@ from swarmproof import RunResult, run_plan
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.delay_server import FAST_S, REFUSALS, SLOW_S
 from tests.ground_truth.expected import OUTAGE_ERROR_S
-from tests.processes import Process, wait_until
+from tests.support.processes import Process, wait_until
 
 SCENARIO = """
 import locust

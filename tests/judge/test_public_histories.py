@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge.files import judge_file
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 HISTORIES = Path(os.environ.get("SWARMPROOF_HISTORIES", ROOT.parent / "shared" / "histories"))
 MANIFEST = HISTORIES / "manifest.tsv"

@@ -7,7 +7,7 @@ from locust import constant, task
 from locust.env import Environment
 
 from swarmproof import EnvelopeUser
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
 
 
 def test_a_user_that_wakes_up_while_it_is_stopped_begins_no_task() -> None:

@@ -12,7 +12,7 @@ from locust.user.task import DefaultTaskSet
 from swarmproof.users.http import FastHttpUser
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import LocustRun, run_locust
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
 from tests.users.http.servers import pages
 
 SCENARIO = str(Path(__file__).with_name("tasks_scenario.py"))

@@ -13,8 +13,8 @@ from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.processes import CONDITION_DEADLINE_S, Process
-from tests.verdicts import code_of_run
+from tests.support.processes import CONDITION_DEADLINE_S, Process
+from tests.support.verdicts import code_of_run
 
 RUN_DEADLINE_S = 90.0
 # For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for a second.

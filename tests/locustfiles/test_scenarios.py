@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.locustfiles.runs import free_port, run_locust
-from tests.processes import ROOT, Process, ServerProcess, wait_until
+from tests.support.processes import ROOT, Process, ServerProcess, wait_until
 
 SERVERS = ("envelope", "f00d", "websocket_echo", "websocket_rpc", "raft")
 SCHEMES = {"envelope": "tcp", "f00d": "f00d", "websocket_echo": "ws", "websocket_rpc": "ws", "raft_kv": "kv"}

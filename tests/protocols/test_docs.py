@@ -13,7 +13,7 @@ from swarmproof.protocols.f00d import Packet, encode_ack, encode_packet
 from swarmproof.protocols.frames import encode_frame
 from swarmproof.protocols.rpc import Dispatcher, InvalidParams, encode_notification, encode_request
 from swarmproof.protocols.websocket import Ping, Text
-from tests.protocols.websockets_talking import new_client, opened_client, opened_server, talking
+from tests.protocols.websocket.websockets_talking import new_client, opened_client, opened_server, talking
 
 PAGES = Path(__file__).parents[2] / "docs/reference/protocols"
 NAMES = ["frames.md", "envelope.md", "f00d.md", "websocket-rpc.md", "websocket.md"]

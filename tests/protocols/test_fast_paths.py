@@ -30,7 +30,7 @@ from swarmproof.protocols.websocket import (
     plain_messages,
     unmasked_frame,
 )
-from tests.protocols.websockets_talking import opened_client, talking
+from tests.protocols.websocket.websockets_talking import opened_client, talking
 
 ids = st.integers(0, 2**64 - 1)
 device_ids = st.text(st.characters(exclude_categories=["Cs"]), min_size=1, max_size=30)

@@ -39,7 +39,7 @@ from swarmproof.protocols.hostile import (
     play,
 )
 from swarmproof.protocols.websocket import Text, WebSocketServer
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 # What a server says to all that came so far: bytes, or None to close.
 Say = Callable[[bytes], bytes | None]

@@ -17,7 +17,7 @@ from swarmproof.running.plan.toml import dump_toml
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.runtime.errors import TargetError
-from tests.processes import wait_until
+from tests.support.processes import wait_until
 
 SERVE = "python -m http.server -b {host} {port} -d {files}"
 READY = "http://{host}:{port}/"

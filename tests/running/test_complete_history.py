@@ -9,7 +9,7 @@ import pytest
 from swarmproof.judge import judge
 from swarmproof.records.histories.operations import INFO, OK, Operation, read_operations
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.leftovers import Command, await_nothing_left, processes_with
+from tests.support.leftovers import Command, await_nothing_left, processes_with
 
 pytestmark = pytest.mark.extended
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 PUT = {"id": 1, "client": 0, "op": "put", "key": "k", "value": "v", "call": 10, "return": 20, "status": "ok"}
 GET = {"id": 2, "client": 1, "op": "get", "key": "k", "out": "v", "call": 30, "return": 40, "status": "ok"}

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 LOCUST = str(Path(sys.executable).with_name("locust"))
 OURS = ("--run-dir", "--rate", "--threshold", "--web-allowed-hosts")

@@ -18,8 +18,8 @@ from swarmproof.core.exit_codes import EXIT_INTERRUPTED, EXIT_TERMINATED, EXIT_U
 from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.run_directory import LATENCY_HLOG, VERDICT_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.leftovers import MARK, await_nothing_left, swarmproof
-from tests.processes import Process, wait_until
+from tests.support.leftovers import MARK, await_nothing_left, swarmproof
+from tests.support.processes import Process, wait_until
 
 EXTENDED = pytest.mark.extended
 WITHIN_S = 60

@@ -19,9 +19,9 @@ from swarmproof import run_plan
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.targets.network.namespaces.relay import MAX_SENDERS
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
-from tests.components import require_clocks, require_disks, require_namespaces, require_rabbitmq
-from tests.processes import Process, wait_until
 from tests.running.fetching_server import exchange
+from tests.support.components import require_clocks, require_disks, require_namespaces, require_rabbitmq
+from tests.support.processes import Process, wait_until
 
 SERVER = [sys.executable, "-IS", str(Path(__file__).with_name("fetching_server.py"))]
 SWARMPROOF = [sys.executable, "-m", "swarmproof"]

@@ -12,7 +12,7 @@ from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.running.search.explore.candidates import candidates_of
-from tests.leftovers import swarmproof
+from tests.support.leftovers import swarmproof
 
 COUNTING = """
 import runpy, sys

@@ -16,10 +16,10 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.running.plan.schema import plan_files
-from tests.leftovers import Command, await_nothing_left, processes_with, swarmproof
-from tests.processes import wait_until
-from tests.recovery import LONG, end_after_recovery
-from tests.verdicts import assert_exit, code_of_run
+from tests.support.leftovers import Command, await_nothing_left, processes_with, swarmproof
+from tests.support.processes import wait_until
+from tests.support.recovery import LONG, end_after_recovery
+from tests.support.verdicts import assert_exit, code_of_run
 
 LIGHT = ("--rate", "100")
 FILES = ("run.json", "verdict.json", "report.html", "junit.xml", "latency.hlog", "requests.csv", "progress.jsonl")

@@ -18,8 +18,8 @@ from swarmproof.targets.runtime.control import ControlError, ControlServer, ask
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.programs import ServerPrograms
 from swarmproof.targets.runtime.sockets import unix_sockets
-from tests.leftovers import await_nothing_left
-from tests.processes import ROOT, Process, wait_until
+from tests.support.leftovers import await_nothing_left
+from tests.support.processes import ROOT, Process, wait_until
 
 HERE = Path(__file__).parent
 COMMAND = (sys.executable, "-m", "swarmproof")

@@ -12,8 +12,8 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON, RunDirectory
 from swarmproof.running.launcher.last_words import last_words
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.leftovers import swarmproof
-from tests.processes import Process
+from tests.support.leftovers import swarmproof
+from tests.support.processes import Process
 
 FILES = {
     "server.py": """

@@ -12,8 +12,8 @@ import pytest
 
 from swarmproof.records.run_directory import CONTROL_SOCKET
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
-from tests.leftovers import Command, await_nothing_left, processes_with, swarmproof
-from tests.processes import wait_until
+from tests.support.leftovers import Command, await_nothing_left, processes_with, swarmproof
+from tests.support.processes import wait_until
 
 Up = Callable[..., Command]
 

@@ -15,7 +15,7 @@ from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, VERDICT_JSON, RunDirectory
 from swarmproof.report.outcome import check_path, judge_and_report
 from swarmproof.report.text.printer import Printer
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 FULL = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 

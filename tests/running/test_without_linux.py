@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.running.plan.schema import plan_files
-from tests.leftovers import Command
-from tests.processes import ROOT
-from tests.recovery import LONG, end_after_recovery
-from tests.verdicts import assert_exit
+from tests.support.leftovers import Command
+from tests.support.processes import ROOT
+from tests.support.recovery import LONG, end_after_recovery
+from tests.support.verdicts import assert_exit
 
 pytestmark = pytest.mark.extended
 

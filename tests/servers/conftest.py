@@ -1,10 +1,10 @@
-"""Servers that several tests of one module attack in turn; see tests/processes.py for the process itself."""
+"""Servers that several tests of one module attack in turn; see tests/support/processes.py for the process itself."""
 
 from collections.abc import Iterator
 
 import pytest
 
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
 
 
 @pytest.fixture(scope="module")

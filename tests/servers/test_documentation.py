@@ -4,8 +4,8 @@ import re
 import sys
 from pathlib import Path
 
-from tests.processes import ROOT, Process
 from tests.servers.clients import RawClient
+from tests.support.processes import ROOT, Process
 
 
 def test_example_of_the_documentation_serves(tmp_path: Path) -> None:

@@ -9,8 +9,8 @@ import pytest
 from swarmproof.protocols.envelope import Codec, Envelope, EnvelopeCodec, MsgType
 from swarmproof.servers.connection import RECEIVED
 from swarmproof.servers.envelope import EnvelopeConnection, EnvelopeServer, parse_arguments
-from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import EnvelopeClient, RawClient, http_request, metric
+from tests.support.processes import ServerProcess, wait_until
 
 CODECS: list[Codec] = ["binary", "msgpack"]
 U64 = 2**64 - 1

@@ -14,8 +14,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from swarmproof.protocols.envelope import EnvelopeCodec
-from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import EnvelopeClient, RawClient, http_request, metric
+from tests.support.processes import ServerProcess, wait_until
 
 Address = tuple[str, int]
 GOOD_CLIENTS = 20

@@ -9,8 +9,8 @@ from random import Random
 import pytest
 
 from swarmproof.protocols.f00d import HEADER_BYTES, FramedAckDecoder, Packet, encode_packet, new_msg_id
-from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import RawClient, http_json, http_request, metric
+from tests.support.processes import ServerProcess, wait_until
 
 Address = tuple[str, int]
 _ids = Random(3)

@@ -9,8 +9,8 @@ import psutil
 import pytest
 
 from swarmproof.protocols.f00d import Packet, encode_packet, new_msg_id
-from tests.processes import ServerProcess
 from tests.servers.clients import http_json, http_request, metric
+from tests.support.processes import ServerProcess
 
 DEVICES = 5000
 ROUNDS = 2

@@ -9,8 +9,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof.servers.metrics import MAX_LISTED_CLIENTS, _clients
 from swarmproof.servers.worker_metrics import all_clients
-from tests.processes import ServerProcess
 from tests.servers.clients import EnvelopeClient, RawClient, http_json, http_request
+from tests.support.processes import ServerProcess
 
 
 @pytest.mark.parametrize("name", ["envelope", "f00d", "websocket_echo", "websocket_rpc"])

@@ -8,8 +8,8 @@ import sys
 
 import pytest
 
-from tests.processes import ROOT, Process, ServerProcess, wait_until
 from tests.servers.clients import EnvelopeClient, RawClient
+from tests.support.processes import ROOT, Process, ServerProcess, wait_until
 
 SERVERS = ["envelope", "f00d", "websocket_echo", "websocket_rpc"]
 

@@ -14,8 +14,8 @@ from swarmproof.servers import structures_state
 from swarmproof.servers.structures_state import Refused, Structures
 from swarmproof.systems.reference.structures import StructuresStore
 from swarmproof.targets.stores.store import Node, NotDone
-from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import RawClient
+from tests.support.processes import ServerProcess, wait_until
 
 TIMEOUT_S = 20.0
 # A lease that no test outlives, unless it wants to.

@@ -9,8 +9,8 @@ import psutil
 import pytest
 
 from swarmproof.servers.worker_metrics import add_up
-from tests.processes import ServerProcess, wait_until
 from tests.servers.clients import EnvelopeClient, http_request, metric
+from tests.support.processes import ServerProcess, wait_until
 
 
 def workers_of(server: ServerProcess) -> list[psutil.Process]:

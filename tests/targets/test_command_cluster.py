@@ -18,9 +18,9 @@ from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError
-from tests.components import require_namespaces
-from tests.processes import wait_until
 from tests.running.test_applications import RUN, supervisor
+from tests.support.components import require_namespaces
+from tests.support.processes import wait_until
 
 NODE = [sys.executable, "-IS", str(Path(__file__).with_name("lock_node.py")), "{name}"]
 CLUSTER = {"nodes": 3, "command": [*NODE, "{host}", "{port}"], "init": "touch joined"}

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import leftovers
+from tests.support import leftovers
 
 PLAN = """
 target = [{ kind = "flat", nodes = 2, settings = { shared = %s } }]

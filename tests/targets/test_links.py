@@ -11,8 +11,8 @@ from swarmproof.targets.network.links import LinkControl, LinkPlan, link_name
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
-from tests.faults.proxy.conftest import EchoServer, receive
-from tests.processes import CONDITION_DEADLINE_S, wait_until
+from tests.support.processes import CONDITION_DEADLINE_S, wait_until
+from tests.targets.network.proxy.conftest import EchoServer, receive
 
 NAME = link_name("clients", "echo")
 

@@ -11,7 +11,7 @@ from swarmproof.running.building import build_targets, table_for
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.service_links import _Rerouted
-from tests.components import require, require_postgres
+from tests.support.components import require, require_postgres
 
 Start = Callable[[str], ClusterTarget]
 

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.dishonest.envelope_server import EnvelopeServer, pack, take_messages
-from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import LocustRun, run_locust
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
+from tests.users.dishonest.envelope_server import EnvelopeServer, pack, take_messages
+from tests.users.dishonest.tcp import Peer
 
 BUSY = "busy"
 ERROR = 2

@@ -17,9 +17,9 @@ from swarmproof.records.measurements.performance_report import MAX_SAMPLES
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.metrics import samples
 from swarmproof.users.f00d.user import AnyAckSession, F00DUser
-from tests.dishonest.f00d_device import DISCONNECT, NAK, SILENT, Device
 from tests.load.in_process import in_process
-from tests.processes import ROOT, wait_until
+from tests.support.processes import ROOT, wait_until
+from tests.users.dishonest.f00d_device import DISCONNECT, NAK, SILENT, Device
 
 DEADLINE_S = 60
 

@@ -9,9 +9,9 @@ from gevent.server import StreamServer
 
 from swarmproof.records.measurements import violations
 from swarmproof.users.framed import FramedUser, Reply
-from tests.dishonest.tcp import MisbehavingServer, Peer
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import SHORT_TIMEOUT, run_locust
+from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
 SCENARIO = str(Path(__file__).with_name("line_scenario.py"))
 QUOTA = 10

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.hostile import KINDS
-from tests.dishonest.envelope_server import EnvelopeServer
 from tests.locustfiles.runs import run_locust
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
+from tests.users.dishonest.envelope_server import EnvelopeServer
 
 
 @pytest.mark.extended

@@ -17,10 +17,10 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof.protocols.f00d import HEADER_BYTES
-from tests import performance
-from tests.dishonest.tcp import MisbehavingServer, Peer
-from tests.processes import ROOT, ServerProcess
 from tests.servers.clients import http_json
+from tests.support import performance
+from tests.support.processes import ROOT, ServerProcess
+from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
 DEADLINE_S = 60
 METRICS_PORT = 19_400

@@ -6,8 +6,8 @@ import pytest
 
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON
-from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import run_locust
+from tests.users.dishonest.tcp import Peer
 from tests.users.test_framed import SCENARIO, LineServer
 
 ANSWERED = 200

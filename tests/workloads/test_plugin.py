@@ -15,8 +15,8 @@ from swarmproof.records.histories import history
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run_directory import RunDirectory
-from tests.leftovers import swarmproof
-from tests.plugin.package.notebook_plugin.checker import NotesChecker
+from tests.plugins.package.notebook_plugin.checker import NotesChecker
+from tests.support.leftovers import swarmproof
 from tests.users.store import small_store
 
 Install = Callable[..., None]
@@ -36,7 +36,7 @@ def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Install
         (info / "METADATA").write_text("Name: journal\nVersion: 1\n")
         (info / "entry_points.txt").write_text(f"[swarmproof.workloads]\njournal = {reference}\n")
         monkeypatch.syspath_prepend(info.parent)
-        monkeypatch.setattr("tests.leftovers.ROOT", f"{Path(__file__).parents[2]}:{info.parent}")
+        monkeypatch.setattr("tests.support.leftovers.ROOT", f"{Path(__file__).parents[2]}:{info.parent}")
         forget()
 
     yield install

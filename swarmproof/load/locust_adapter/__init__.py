@@ -1,5 +1,5 @@
 """The only package that patches Locust or uses its private parts.
 
-tests/locust_adapter checks these assumptions against the installed Locust, and that no other module makes its own.
+tests/load/locust_adapter checks these assumptions against the installed Locust, and that no other module makes its own.
 Importing Locust monkey-patches the process, so `parsers`, `startup` and `locust_help` import it only when called.
 """

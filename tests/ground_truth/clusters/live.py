@@ -5,17 +5,17 @@ import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from tests.containers import images
 from tests.ground_truth.clusters import pods
 from tests.ground_truth.entries import COMMAND, COMPOSE, KUBERNETES, OWN_NODES
 from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
 from tests.ground_truth.live import USERS
 from tests.ground_truth.store import HEALTHY, LOSES
 from tests.ground_truth.truth import Truth
-from tests.kubernetes import images as pod_images
-from tests.kubernetes.cluster import CONTEXT, new_namespace
-from tests.leftovers import await_nothing_left
-from tests.processes import ROOT
+from tests.support.leftovers import await_nothing_left
+from tests.support.processes import ROOT
+from tests.systems.compose import images
+from tests.systems.kubernetes import images as pod_images
+from tests.systems.kubernetes.cluster import CONTEXT, new_namespace
 
 NODES = ("n1", "n2", "n3")
 MODULE = "tests.ground_truth.clusters.node"

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from tests.kubernetes import images
-from tests.kubernetes.cluster import apply, kubectl, objects
+from tests.systems.kubernetes import images
+from tests.systems.kubernetes.cluster import apply, kubectl, objects
 
 
 def deploy(namespace: str, commands: dict[str, list[str]], port: int) -> None:

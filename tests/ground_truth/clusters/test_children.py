@@ -14,8 +14,8 @@ from swarmproof.targets.runtime.usage import _Descendant
 from tests.ground_truth.clusters import parent
 from tests.ground_truth.clusters.test_services import CODES, SCENARIO
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
-from tests.leftovers import await_nothing_left
-from tests.verdicts import code_without_lag
+from tests.support.leftovers import await_nothing_left
+from tests.support.verdicts import code_without_lag
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="child processes are read from /proc")
 

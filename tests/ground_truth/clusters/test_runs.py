@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from tests.components import require_namespaces
 from tests.ground_truth.clusters.live import CASES, FAULTS, Case, ClusterRun, Outcome
 from tests.ground_truth.entries import COMMAND, COMPOSE, KUBERNETES
 from tests.ground_truth.expected import EXIT_CODES, allowed_verdicts, assert_losses
 from tests.ground_truth.live import USERS
 from tests.ground_truth.store import LOSES
-from tests.verdicts import code_without_lag
+from tests.support.components import require_namespaces
+from tests.support.verdicts import code_without_lag
 
 #: A generous limit for what one stalled client retransmits during a cut.
 TCP_PACKETS = 15

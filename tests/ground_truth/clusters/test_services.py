@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.containers import images
 from tests.ground_truth.clusters import worker
 from tests.ground_truth.clusters.worker import DEGRADES, EXITS, LOOPS, PERIODIC, RETRIES, STUCK
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
-from tests.leftovers import await_nothing_left
-from tests.verdicts import code_without_lag
+from tests.support.leftovers import await_nothing_left
+from tests.support.verdicts import code_without_lag
+from tests.systems.compose import images
 
 SCENARIO = """
 from locust import HttpUser, constant, task

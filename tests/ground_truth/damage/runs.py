@@ -15,7 +15,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth import cases, entries, store
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
 from tests.ground_truth.simulation import START_NS, S, Simulation, write_run
-from tests.processes import ROOT, wait_until
+from tests.support.processes import ROOT, wait_until
 
 #: Users that record no history, and users with a ledger, a ledger with values, or a resource.
 REQUESTS, LEDGER, VALUES, RESOURCE = "requests", "ledger", "values", "resource"

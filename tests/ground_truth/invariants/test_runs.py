@@ -12,7 +12,7 @@ import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.harness import DEADLINE_S
-from tests.processes import ROOT, Process
+from tests.support.processes import ROOT, Process
 
 HERE = Path(__file__).parent
 

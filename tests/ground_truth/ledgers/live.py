@@ -15,8 +15,8 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.harness import DEADLINE_S, Harness, json_lines, table
 from tests.ground_truth.ledgers.cases import CLIENTS, chosen
-from tests.leftovers import await_nothing_left
-from tests.processes import ROOT, wait_until
+from tests.support.leftovers import await_nothing_left
+from tests.support.processes import ROOT, wait_until
 
 PLAN, WORKERS, KILLED_WORKER, WEB = "plan", "workers", "killed-worker", "web"
 HEADLESS, MASTER, PROCESSES, LOCUST_WEB = "headless", "master", "processes", "locust-web"

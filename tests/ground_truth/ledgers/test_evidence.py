@@ -18,7 +18,7 @@ from tests.ground_truth.expected import check_named
 from tests.ground_truth.harness import DEADLINE_S
 from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID
 from tests.ground_truth.ledgers.shop_cases import CASES, UNDECIDED, WRITES
-from tests.processes import ROOT, Process
+from tests.support.processes import ROOT, Process
 
 HERE = Path(__file__).parent
 Outcome = tuple[dict[str, Any], dict[str, list[str]]]

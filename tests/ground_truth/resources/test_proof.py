@@ -12,7 +12,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.workloads.resources.documents import token
 from swarmproof.workloads.resources.proof import prove_resource
 from tests.ground_truth.locust_runs import post
-from tests.processes import Process
+from tests.support.processes import Process
 
 ALL = ["create", "read", "update", "delete"]
 

@@ -10,7 +10,7 @@ import pytest
 from swarmproof.records.histories.resource_notes import MIN_PAIRS
 from swarmproof.workloads.resources.proof import ResourceProof
 from swarmproof.workloads.resources.races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Races
-from tests.processes import Process
+from tests.support.processes import Process
 
 
 def play(races, pair_s, *, do_pairs_count=True):

@@ -19,7 +19,7 @@ from tests.ground_truth.expected import check_named
 from tests.ground_truth.locust_runs import DEADLINE_S, load, post
 from tests.ground_truth.resources.cases import CASES, CORE, ROUNDS, SECRET, USERS
 from tests.ground_truth.values.test_runs import counts
-from tests.processes import Process
+from tests.support.processes import Process
 
 HERE = Path(__file__).parent
 

@@ -12,7 +12,7 @@ from locust import task
 
 import swarmproof
 from tests.ground_truth.resources.cases import CASES, ROUNDS, SECRET
-from tests.processes import wait_until
+from tests.support.processes import wait_until
 
 ONLY = os.environ.get("CASES", ",".join(CASES)).split(",")
 

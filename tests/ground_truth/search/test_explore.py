@@ -10,7 +10,7 @@ import pytest
 
 from tests.ground_truth.search.runs import data_of, log_of, start_cases, write_plan
 from tests.ground_truth.search.service import LOST, REPEATED
-from tests.search.orders import code_of, command
+from tests.running.search.orders import code_of, command
 
 pytestmark = pytest.mark.extended
 

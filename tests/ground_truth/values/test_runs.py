@@ -14,7 +14,7 @@ from tests.ground_truth.expected import check_named
 from tests.ground_truth.locust_runs import DEADLINE_S, load
 from tests.ground_truth.values.cases import CASES, ROUNDS, USERS
 from tests.ground_truth.values.test_model import KINDS
-from tests.processes import Process
+from tests.support.processes import Process
 
 HERE = Path(__file__).parent
 

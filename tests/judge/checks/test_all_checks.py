@@ -4,7 +4,7 @@ from importlib import import_module
 from pkgutil import walk_packages
 
 from swarmproof.judge import checks, judging
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 
 
 def test_every_check_is_run_and_documented() -> None:

@@ -14,7 +14,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.schema import parse_plan
-from tests.leftovers import swarmproof
+from tests.support.leftovers import swarmproof
 
 S = 10**9
 PLAN = f"""

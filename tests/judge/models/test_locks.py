@@ -10,7 +10,7 @@ from swarmproof.judge.checker import Asked, checker_of
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.users.store.further import _granted
-from tests.ground_truth.outage_simulation import World, checked
+from tests.ground_truth.outages.outage_simulation import World, checked
 
 
 def op(client: int, what: str, at_s: float, value: Any = None, status: str = "ok", **more: Any) -> Event:

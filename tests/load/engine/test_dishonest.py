@@ -1,6 +1,6 @@
 """In engine mode each misdeed of an envelope server, alone, is counted as often, and named, as by scripted users.
 
-The other servers' misdeeds are in tests/dishonest, for both kinds of users.
+The other servers' misdeeds are in tests/users/dishonest, for both kinds of users.
 """
 
 from pathlib import Path
@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.measurements import violations
-from tests.dishonest import envelope_server
-from tests.dishonest.envelope_server import EnvelopeServer
 from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
+from tests.users.dishonest import envelope_server
+from tests.users.dishonest.envelope_server import EnvelopeServer
 
 MISSING_TEXT = "missing reply: nothing came within the timeout"
 QUOTA = 10

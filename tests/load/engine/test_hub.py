@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.dishonest.envelope_server import EnvelopeServer
 from tests.locustfiles.runs import run_locust
+from tests.users.dishonest.envelope_server import EnvelopeServer
 
 SCENARIO = str(Path(__file__).with_name("hub_scenario.py"))
 # A turn is 3 ms. Here the machine may be busy with anything else; a loop that starved the hub would be late by

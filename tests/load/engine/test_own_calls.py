@@ -17,7 +17,7 @@ from swarmproof.users.envelope.user import EnvelopeUser
 from tests.load.engine.test_kinds import KINDS, Calls, Devices, Kind
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import run_locust
-from tests.processes import ROOT, ServerProcess
+from tests.support.processes import ROOT, ServerProcess
 
 DEADLINE_S = 10.0
 SCENARIO = str(ROOT / "tests" / "users" / "own_calls_scenario.py")

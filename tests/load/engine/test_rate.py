@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
-from tests.dishonest.envelope_server import EnvelopeServer
-from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import run_locust
+from tests.users.dishonest.envelope_server import EnvelopeServer
+from tests.users.dishonest.tcp import Peer
 
 RATE_PER_S = 200
 FREEZE_S = 1.0

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from swarmproof.records.measurements.latency import LatencyStore
-from tests.dishonest.envelope_server import EnvelopeServer, Message, pack
-from tests.dishonest.tcp import MisbehavingServer, Peer
 from tests.locustfiles.runs import LocustRun, run_locust
+from tests.users.dishonest.envelope_server import EnvelopeServer, Message, pack
+from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
 MISSING_TEXT = "missing reply: nothing came within the timeout"
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.locustfiles.runs import free_port, run_locust
-from tests.processes import Process, ServerProcess, wait_until
+from tests.support.processes import Process, ServerProcess, wait_until
 
 SCENARIO = str(Path(__file__).with_name("feed_scenario.py"))
 LOCUST = [sys.executable, "-m", "locust", "-f", SCENARIO]

@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.records.measurements.latency import LatencyStore
 from tests.locustfiles.runs import run_locust
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
 
 # Locust rounds to a millisecond below 100 ms, and to two digits above.
 MILLISECOND_US = 1000.0

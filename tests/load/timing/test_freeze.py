@@ -15,7 +15,7 @@ from swarmproof.records.measurements.histogram import lowest_equivalent_us
 from swarmproof.records.measurements.latency import LatencyStore
 from tests.load.timing.test_open_load import load_of
 from tests.locustfiles.runs import run_locust
-from tests.processes import Process
+from tests.support.processes import Process
 
 FREEZE_S, SECONDS, RATE_PER_S, USERS = 0.8, 8, 100, 4
 SCENARIO = str(Path(__file__).with_name("freeze_scenario.py"))

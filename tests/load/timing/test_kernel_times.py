@@ -32,7 +32,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.users.envelope.user import EnvelopeSession, EnvelopeUser
 from tests.load.engine.test_kinds import KINDS, Kind
 from tests.load.in_process import in_process
-from tests.servers.test_websocket_kinds import make_certificate
+from tests.servers.websocket_servers.test_websocket_kinds import make_certificate
 
 DEADLINE_S = 30.0
 ANSWER_AFTER_S = 0.05

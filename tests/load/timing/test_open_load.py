@@ -18,10 +18,10 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.topics.generator import generator_lines
-from tests.dishonest.envelope_server import EnvelopeServer, pack, take_messages
-from tests.dishonest.tcp import Peer
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
-from tests.processes import ROOT, Process, ServerProcess, wait_until
+from tests.support.processes import ROOT, Process, ServerProcess, wait_until
+from tests.users.dishonest.envelope_server import EnvelopeServer, pack, take_messages
+from tests.users.dishonest.tcp import Peer
 
 PROTOCOLS = {"f00d": "f00d", "websocket_echo": "ws", "websocket_rpc": "ws", "raft": "kv"}
 RATE_PER_S = 100

@@ -21,7 +21,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.users.envelope.user import EnvelopeUser
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
 
 SCENARIO = str(Path(__file__).with_name("pace_scenario.py"))
 

@@ -14,7 +14,7 @@ import pytest
 from swarmproof.records.run_directory import RunDirectory
 from tests.load.timing.test_open_load import ended, free_port, load_of
 from tests.locustfiles.runs import run_locust
-from tests.processes import Process, ServerProcess, wait_until
+from tests.support.processes import Process, ServerProcess, wait_until
 
 SCENARIO = Path(__file__).with_name("rate_scenario.py")
 # 0..100 in 2 s, 100 for 1 s, 50 for 1 s: the area under it.

@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
-from tests.leftovers import swarmproof
 from tests.load.timing.test_open_load import load_of
 from tests.load.timing.test_rate_shape import answers, finished
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
-from tests.processes import Process, wait_until
+from tests.support.leftovers import swarmproof
+from tests.support.processes import Process, wait_until
 
 SCENARIO = str(Path(__file__).with_name("task_scenario.py"))
 WORKERS = ("--processes", "2")

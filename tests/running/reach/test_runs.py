@@ -17,7 +17,7 @@ from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.targets.base import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.processes import wait_until
+from tests.support.processes import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")]
 extended = pytest.mark.extended

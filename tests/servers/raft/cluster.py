@@ -18,7 +18,7 @@ from typing import Self
 
 from swarmproof.protocols import kv
 from swarmproof.protocols.kv import KvCodec, KvReply, KvRequest, KvStatus
-from tests.processes import Process, wait_until
+from tests.support.processes import Process, wait_until
 
 # Below the range from which the system takes the ports of outgoing connections, so that none is lost to one of them.
 FIRST_PORT, LAST_PORT = 15000, 32000

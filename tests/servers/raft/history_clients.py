@@ -13,8 +13,8 @@ import time
 
 from swarmproof.protocols import kv
 from swarmproof.protocols.kv import KvReply, KvRequest
-from tests.raft_simulator.linearizability import Op, linearizable
 from tests.servers.raft.cluster import Cluster, KvConnection
+from tests.servers.raft.simulator.linearizability import Op, linearizable
 
 # Longer than an election, so that only a node that cannot answer is given up.
 ATTEMPT_TIMEOUT_S = 0.8

@@ -2,7 +2,7 @@
 
 from random import Random
 
-from tests.raft_simulator.linearizability import APPEND, CAS, GET, PUT, Op, after, linearizable
+from tests.servers.raft.simulator.linearizability import APPEND, CAS, GET, PUT, Op, after, linearizable
 
 
 def op(kind, value=None, call=0, back=None, *, seen=None, expect=None, ok=True):

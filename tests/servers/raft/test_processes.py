@@ -23,8 +23,8 @@ from swarmproof.protocols.raft_messages import (
     prove,
 )
 from swarmproof.servers.raft.peers import Membership, seal
-from tests.processes import wait_until
 from tests.servers.raft.cluster import ANSWER_DEADLINE_S, Cluster
+from tests.support.processes import wait_until
 
 
 @pytest.fixture(scope="module")

@@ -13,8 +13,8 @@ import pytest
 from swarmproof.protocols import kv
 from swarmproof.protocols.kv import KvRequest
 from swarmproof.servers.raft.inspect import main as inspect
-from tests.processes import Process, ServerProcess, wait_until
 from tests.servers.raft.cluster import Cluster, KvConnection
+from tests.support.processes import Process, ServerProcess, wait_until
 
 
 def test_a_killed_leader_is_replaced_and_comes_back_with_all_data(tmp_path: Path) -> None:

@@ -13,10 +13,10 @@ import pytest
 
 from swarmproof.protocols import kv
 from swarmproof.protocols.kv import KvRequest
-from tests.processes import wait_until
-from tests.raft_simulator.linearizability import Op
 from tests.servers.raft.cluster import Cluster
 from tests.servers.raft.history_clients import History, HistoryClient, now_us
+from tests.servers.raft.simulator.linearizability import Op
+from tests.support.processes import wait_until
 
 STRIKES = ("leader", "follower", "majority", "leader", "all")
 # Longer than the longest election timeout (600 ms): whoever could be elected would be.

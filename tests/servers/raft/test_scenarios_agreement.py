@@ -4,9 +4,9 @@ import pytest
 
 from swarmproof.protocols.kv import UNKNOWN
 from swarmproof.protocols.raft_messages import Append, encode_message
-from tests.raft_simulator.network import SimNetwork
-from tests.raft_simulator.profile import CRASHES, MS, SECOND
-from tests.raft_simulator.scenario import Scenario
+from tests.servers.raft.simulator.network import SimNetwork
+from tests.servers.raft.simulator.profile import CRASHES, MS, SECOND
+from tests.servers.raft.simulator.scenario import Scenario
 
 SEEDS = range(5)
 

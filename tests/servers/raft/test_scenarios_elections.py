@@ -4,8 +4,8 @@ import pytest
 
 from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN
 from swarmproof.servers.raft.types import Role
-from tests.raft_simulator.profile import MS, SECOND
-from tests.raft_simulator.scenario import Scenario
+from tests.servers.raft.simulator.profile import MS, SECOND
+from tests.servers.raft.simulator.scenario import Scenario
 
 SEEDS = range(5)
 

@@ -4,11 +4,11 @@ import pytest
 
 from swarmproof.protocols.raft_messages import Append, AppendReply, Entry, PeerMessage, SnapshotReply
 from swarmproof.servers.raft.core import Core
-from tests.raft_simulator.cluster import STORM, Seams
-from tests.raft_simulator.disk import SimDisk
-from tests.raft_simulator.profile import MS, SECOND
-from tests.raft_simulator.scenario import Scenario
-from tests.raft_simulator.violation import Violation
+from tests.servers.raft.simulator.cluster import STORM, Seams
+from tests.servers.raft.simulator.disk import SimDisk
+from tests.servers.raft.simulator.profile import MS, SECOND
+from tests.servers.raft.simulator.scenario import Scenario
+from tests.servers.raft.simulator.violation import Violation
 
 SEEDS = range(5)
 SNAPSHOTS = {"snapshot_entries": 8, "keep_entries": 2, "snapshot_chunk_bytes": 100}

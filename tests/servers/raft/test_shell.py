@@ -8,8 +8,8 @@ from swarmproof.protocols.kv import KvRequest
 from swarmproof.protocols.raft_messages import Append, Entry, PeerMessage, ReadReply, ReadRequest
 from swarmproof.servers.raft.node import READ_BEHIND, RaftNode
 from swarmproof.servers.raft.types import Ready
-from tests.processes import CONDITION_DEADLINE_S
 from tests.servers.raft.driven_shell import Shell, ShellClient, ShellCluster, disorder_in
+from tests.support.processes import CONDITION_DEADLINE_S
 
 
 def play(node_class: type[RaftNode] = RaftNode) -> ShellCluster:

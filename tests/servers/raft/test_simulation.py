@@ -9,13 +9,13 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.servers.raft.state_machine import KvStateMachine
-from tests.raft_simulator import invariants
-from tests.raft_simulator.cluster import Seams, replay, simulate
-from tests.raft_simulator.logged_disk import DAMAGE_REFUSED, SURVIVES, LoggedDisk, LyingDisk
-from tests.raft_simulator.mutants import MUTANTS
-from tests.raft_simulator.profile import Profile, profile_of
-from tests.raft_simulator.soak import main, replay_command, seams_of
-from tests.raft_simulator.violation import Violation
+from tests.servers.raft.simulator import invariants
+from tests.servers.raft.simulator.cluster import Seams, replay, simulate
+from tests.servers.raft.simulator.logged_disk import DAMAGE_REFUSED, SURVIVES, LoggedDisk, LyingDisk
+from tests.servers.raft.simulator.mutants import MUTANTS
+from tests.servers.raft.simulator.profile import Profile, profile_of
+from tests.servers.raft.simulator.soak import main, replay_command, seams_of
+from tests.servers.raft.simulator.violation import Violation
 
 SEEDS = 300
 SEEDS_PER_TEST = 25
@@ -148,13 +148,13 @@ class TestCommand:
         out = capsys.readouterr().out
         assert "n1 starts with term 0" in out or "earlier lines" in out
         assert "broke persist before send" in out
-        assert "replay: python -m tests.raft_simulator --seed 0 --mutant 'skip fsync'" in out
+        assert "replay: python -m tests.servers.raft.simulator --seed 0 --mutant 'skip fsync'" in out
 
     def test_a_soak_counts_and_names_the_first_failure(self, capsys):
         assert main(["--seeds", "5", "--mutant", "skip fsync"]) == 1
         out = capsys.readouterr().out
         assert "5 broken" in out
-        assert "replay: python -m tests.raft_simulator --seed 0" in out
+        assert "replay: python -m tests.servers.raft.simulator --seed 0" in out
         assert main(["--seeds", "3"]) == 0
 
     def test_two_processes_play_the_same_seeds(self, capsys):

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import gevent
 import pytest
 
-from tests.processes import ROOT, Process
+from tests.support.processes import ROOT, Process
 
 HERE = Path(__file__).parent
 

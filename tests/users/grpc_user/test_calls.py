@@ -22,8 +22,8 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.stream_life import open_streams
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.users.grpc.server import tls_context
-from tests.certificates import make_certificates
 from tests.load.in_process import in_process
+from tests.support.certificates import make_certificates
 from tests.users.grpc_user import scripts
 from tests.users.grpc_user.conftest import serving, wait_until
 

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from benchmarks.grpc_calls import etcd
-from tests.components import require
+from tests.support.components import require
 
 SCRIPT = """
 import sys

@@ -10,9 +10,9 @@ from benchmarks.http_traffic.nginx import PROGRAM
 from swarmproof import GrpcUser
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.components import require
 from tests.load.in_process import in_process
-from tests.processes import Process
+from tests.support.components import require
+from tests.support.processes import Process
 from tests.users.grpc_user.conftest import serving, wait_until
 
 CONFIGURATION = """

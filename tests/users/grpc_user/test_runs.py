@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof import run_plan
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.certificates import make_certificates
+from tests.support.certificates import make_certificates
 
 IMPORTS = """
 import itertools, os, gevent, grpc

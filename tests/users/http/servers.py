@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, ClassVar
 from urllib.parse import parse_qsl, urlsplit
 
-from tests.dishonest.tcp import MisbehavingServer, Peer
+from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
 
 class Pages(BaseHTTPRequestHandler):

@@ -16,8 +16,8 @@ from geventhttpclient.client import HTTPClientPool
 from locust.env import Environment
 
 from swarmproof.users.http import FastHttpUser
-from tests.dishonest.tcp import MisbehavingServer, Peer
 from tests.load.in_process import in_process
+from tests.users.dishonest.tcp import MisbehavingServer, Peer
 from tests.users.http.servers import Pages, Scripted, ok, pages
 
 

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from swarmproof.users.http import FastHttpUser
 from swarmproof.users.http.failures import BadUrl
 from swarmproof.users.http.messages.urls import follow, locate
-from tests.certificates import make_certificates
 from tests.load.in_process import in_process
+from tests.support.certificates import make_certificates
 from tests.users.http.servers import Scripted, ok
 
 PARTS = st.lists(st.sampled_from(["/", "/", "a", "b=1", ".", "..", "?", "#", ";", ":", "%2F", " ", "@"]), max_size=7)

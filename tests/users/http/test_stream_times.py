@@ -60,7 +60,8 @@ def run(case, client, options):
 gc.freeze()
 found, totals = [], []
 recorder.metrics.series("stream GET /", TIME).__class__ = type(
-    "Spy", (swarmproof.records.measurements.metrics.Series,), {"__slots__": (), "add": lambda _, value: totals.append(value)}
+    "Spy", (swarmproof.records.measurements.metrics.Series,),
+    {"__slots__": (), "add": lambda _, value: totals.append(value)}
 )
 for base, host in zip((swarmproof.FastHttpUser, locust.HttpUser, locust.FastHttpUser), sys.argv[2:]):
     environment = Environment(host=host)

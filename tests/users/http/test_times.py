@@ -19,8 +19,8 @@ from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.metrics import MetricRecorder
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
-from tests.certificates import make_certificates
 from tests.load.in_process import in_process
+from tests.support.certificates import make_certificates
 from tests.users.http.servers import Scripted, ok
 
 PAUSE_S = 0.1

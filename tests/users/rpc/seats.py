@@ -6,8 +6,8 @@ from collections import Counter
 import gevent
 
 from swarmproof import GraphQLWebSocketUser, JsonRpcUser, MsgpackRpcUser, SocketIOUser
-from tests.components import NPM_DIRECTORY, require_npm_peers
-from tests.processes import Process
+from tests.support.components import NPM_DIRECTORY, require_npm_peers
+from tests.support.processes import Process
 
 TOKEN = "open-sesame"
 _DOCUMENTS = {

@@ -10,8 +10,8 @@ from swarmproof import ErrorReply, FramedUser, NotDone, Push, Refusal, Reply, We
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.records.measurements.violations import DUPLICATE, NOTIFICATION
 from swarmproof.records.recorder import recorder
-from tests.certificates import make_certificates
 from tests.load.in_process import in_process
+from tests.support.certificates import make_certificates
 from tests.users.rpc.scripted_server import ScriptedServer
 
 on_tcp = pytest.mark.parametrize("server", ["tcp"], indirect=True)

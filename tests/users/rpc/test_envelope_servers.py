@@ -15,8 +15,8 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, TIMESTAMP, VERSION
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
-from tests.certificates import make_certificates
 from tests.load.in_process import in_process
+from tests.support.certificates import make_certificates
 from tests.users.rpc.test_websocket_calls import run_until, violations
 
 NARROW = Layout("little", "big", frame_len=2, request_id=1, timestamp=4, payload_len=2)

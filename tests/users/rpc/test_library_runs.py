@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof import run_plan
 from tests.locustfiles.runs import run_locust
-from tests.processes import ROOT
+from tests.support.processes import ROOT
 from tests.users.rpc.seats import GUESTS, TOKEN, Service
 
 USERS = 4

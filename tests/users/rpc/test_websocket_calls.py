@@ -15,7 +15,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
-from tests.users.test_websocket_peers import echo, serving
+from tests.users.websocket_users.test_websocket_peers import echo, serving
 
 NOT_FOUND = {"code": -32601, "message": "Method not found", "data": None}
 on_websocket = pytest.mark.parametrize("server", ["ws"], indirect=True)

@@ -9,8 +9,8 @@ import pytest
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.runtime.guard import Guard
-from tests.components import require_postgres
-from tests.processes import ROOT
+from tests.support.components import require_postgres
+from tests.support.processes import ROOT
 from tests.users.store.lateness import USERS, WAIT_S
 from tests.users.store.small_store import Node, serving
 

@@ -25,7 +25,7 @@ from swarmproof.workloads.queue import checker as queue
 from swarmproof.workloads.queue import final_read as draining
 from swarmproof.workloads.sets import checker as sets
 from tests.load.in_process import in_process
-from tests.processes import ServerProcess
+from tests.support.processes import ServerProcess
 
 CHECKS = {"set": sets.check, "counter": counter.check, "lock": lock.check, "queue": queue.check}
 USERS = 4

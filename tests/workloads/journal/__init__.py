@@ -4,7 +4,7 @@ from swarmproof.records.workloads import WorkloadSpec
 
 WORKLOAD = WorkloadSpec(
     tasks=f"{__name__}.tasks:Journal",
-    checker="tests.plugin.package.notebook_plugin.checker:NotesChecker",
+    checker="tests.plugins.package.notebook_plugin.checker:NotesChecker",
     claims={"complete journal": ("journal",), "no lost writes": ("journal",)},
     reads=("list",),
 )

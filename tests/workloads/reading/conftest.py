@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes import Process
+from tests.support.processes import Process
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ from swarmproof.records.histories.events import read_events
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.processes import wait_until
+from tests.support.processes import wait_until
 
 USERS = str(Path(__file__).with_name("users.py"))
 INVARIANTS = {"sees_state": "valid", "violated": "invalid", "denied": "unknown", "spins": "unknown"}

@@ -8,8 +8,8 @@ from pathlib import Path
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.users.http import FastHttpUser
-from tests.components import require
-from tests.processes import Process, wait_until
+from tests.support.components import require
+from tests.support.processes import Process, wait_until
 
 NODE_SERVER = Path(__file__).with_name("server.js")
 #: nginx sends GOAWAY after so many requests on one connection.

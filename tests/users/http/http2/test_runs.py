@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from swarmproof import run_plan
-from tests.components import require
+from tests.support.components import require
 from tests.users.http.http2.servers import NODE_SERVER, node, node_log
 
 USERS = 4

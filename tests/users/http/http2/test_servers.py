@@ -10,7 +10,7 @@ from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
 from tests.load.in_process import in_process
-from tests.processes import wait_until
+from tests.support.processes import wait_until
 from tests.users.http.http2.servers import REQUESTS_PER_CONNECTION, Http2User, haproxy, nginx, node, node_log
 from tests.users.http.servers import pages
 

@@ -1,0 +1,203 @@
+"""What a generated load says about lost edits and remaining objects, compared with the application's table."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+from contextlib import suppress
+
+import pytest
+
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.core.exit_codes import EXIT_TERMINATED, EXIT_UNKNOWN
+from tests.commands.new.api.application import PREFIX, description
+from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
+from tests.commands.new.elsewhere import DEADLINE_S
+
+EXTENDED = pytest.mark.extended
+RUN = ("swarmproof", "run", "plan.toml")
+LOCUST = ("locust", "--headless")
+
+
+def lose_edits(app, how) -> None:
+    def intercept(method, path, sent):
+        if method == "PATCH" and how == "ignored":
+            sent.pop("body", None)
+        elif method == "PATCH":
+            sent.setdefault("body", "")
+
+    app.description, app.intercept = description(FOLDERS), intercept
+
+
+def verdict_in(folder):
+    (path,) = folder.rglob("verdict.json")
+    return json.loads(path.read_text())
+
+
+def warned(output):
+    return set(re.findall(rf"{PREFIX}(\S+) may be left behind", output))
+
+
+@pytest.mark.parametrize("how", ["ignored", "erased"])
+def test_a_field_whose_accepted_edit_is_lost_stays_in_the_load(app, tmp_path, how) -> None:
+    lose_edits(app, how)
+    new_api(app, tmp_path)
+    assert declared(tmp_path)["folders"].get("fields") in ("['body', 'title']", "['title', 'body']")
+
+
+@EXTENDED
+@pytest.mark.parametrize("how", ["ignored", "erased"])
+def test_a_run_names_that_field_and_is_no_pass(app, tmp_path, how) -> None:
+    lose_edits(app, how)
+    new_api(app, tmp_path)
+    done = run_briefly(tmp_path, "-t", "2s")
+    assert any(one.startswith("the field body of folders") for one in verdict_in(tmp_path)["not_checked"])
+    assert (done.returncode, app.objects) == (EXIT_UNKNOWN, {}), done.stdout
+
+
+@pytest.mark.parametrize("is_marked", [False, True])
+def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, capsys, is_marked) -> None:
+    def keep(method, path, _):
+        if method == "DELETE" and is_marked:
+            app.objects.get(path.removeprefix(PREFIX), {})["deleted"] = True
+        return method == "DELETE" and (200, {})
+
+    app.description, app.intercept = description(FOLDERS), keep
+    with suppress(NewFilesError):
+        new_api(app, tmp_path)
+    listed = re.findall(rf"{PREFIX}(\S+) could not be deleted", capsys.readouterr().out)
+    assert app.objects
+    assert sorted(listed) == sorted(path for path, one in app.objects.items() if "deleted" not in one)
+
+
+@EXTENDED
+@pytest.mark.parametrize("command", [RUN, (*RUN, "--workers", "2"), LOCUST], ids=["run", "workers", "locust"])
+def test_left_behind_is_what_the_application_still_has(app, tmp_path, command) -> None:
+    app.description, tried = description(FOLDERS), []
+    new_api(app, tmp_path)
+    first = app.counts["/folders/"] + 20  # the proof's objects come earlier
+
+    def intercept(method, path, _):
+        if method != "DELETE" or not 0 <= (number := int(path.split("/")[-2]) - first) < 20:
+            return None
+        tried.append(path)
+        # Always refused; always without effect; refused once; without effect once.
+        return ((409, {}), (200, {}))[number % 2] if number % 4 < 2 or tried.count(path) == 1 else None
+
+    app.intercept = intercept
+    with start(app, tmp_path, command, "-t", "6s") as process:
+        output = process.communicate(timeout=DEADLINE_S)[0]
+    (evidence,) = (one["evidence"] for one in verdict_in(tmp_path)["checks"] if one["name"] == "ledger folders")
+    assert evidence["left_behind"] == len(app.objects) > 0, output
+    assert {path.removeprefix(PREFIX) + "/" for path in evidence["left_behind_paths"]} == set(app.objects)
+    assert warned(output) == set(app.objects)
+
+
+def start(app, folder, command, *arguments, races=False):
+    script = folder / "locustfile.py"
+    text = script.read_text().replace("races=True", f"races={races}")
+    script.write_text(re.sub(r"between\(.*\)", "between(0.02, 0.05)", text))
+    return subprocess.Popen(
+        [
+            sys.executable,
+            "-m",
+            *command,
+            "-u",
+            "4",
+            "--host",
+            app.url,
+            *arguments,
+            *("-r", "4") * (command[0] == "locust"),
+        ],
+        cwd=folder,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        start_new_session=True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("command", "number", "during"),
+    [
+        pytest.param(RUN, signal.SIGTERM, "load", id="run"),
+        pytest.param((*RUN, "--workers", "2"), signal.SIGHUP, "load", id="workers", marks=EXTENDED),
+        pytest.param(RUN, signal.SIGTERM, "races", id="races", marks=EXTENDED),
+        pytest.param(LOCUST, signal.SIGHUP, "load", id="locust", marks=EXTENDED),
+        pytest.param((*LOCUST, "--processes", "2"), signal.SIGTERM, "load", id="processes", marks=EXTENDED),
+    ],
+)
+def test_a_signal_removes_the_objects_or_lists_them(app, tmp_path, command, number, during) -> None:
+    new_api(app, tmp_path)
+    is_due, stuck = threading.Event(), set()
+
+    def intercept(method, path, _):
+        if not stuck and (pins := [one for one in app.objects if "pins" in one]) and len(app.objects) > 12:
+            stuck.add(pins[-1])
+        is_read_back = during == "races" and is_racing(tmp_path)
+        if stuck and (during == "load" or is_read_back):
+            is_due.set()
+        return method == "DELETE" and path.removeprefix(PREFIX) in stuck and (409, {})
+
+    app.intercept = intercept
+    with start(app, tmp_path, command, "-t", "3s" if during == "races" else "60s", races=True) as process:
+        try:
+            assert is_due.wait(DEADLINE_S)
+        finally:
+            os.killpg(process.pid, number)
+        output = process.communicate(timeout=DEADLINE_S)[0]
+    assert warned(output) == set(app.objects) == stuck, output
+    assert command[0] == "locust" or process.returncode == EXIT_TERMINATED
+
+
+def is_racing(folder) -> bool:
+    return any(b"violations" in path.read_bytes() for path in folder.rglob("resource-reads.msgpack"))
+
+
+def slow_deletes(app, total_s):
+    """Once there are 30 objects, set the returned event and let their deletion take `total_s`."""
+    is_due = threading.Event()
+
+    def intercept(method, *_):
+        if len(app.objects) >= 30:
+            is_due.set()
+        if is_due.is_set() and method == "DELETE":
+            time.sleep(total_s / 30)
+
+    app.intercept = intercept
+    return is_due
+
+
+@EXTENDED
+def test_a_slow_clean_up_outlasts_every_fixed_limit(app, tmp_path) -> None:
+    new_api(app, tmp_path)
+    is_due = slow_deletes(app, 75)
+    (tmp_path / "caller.py").write_text("import swarmproof; swarmproof.run_plan('plan.toml', quiet=False, users=4)")
+    with start(app, tmp_path, ["caller"]) as process:
+        try:
+            assert is_due.wait(DEADLINE_S)
+        finally:
+            process.send_signal(signal.SIGINT)
+        output = process.communicate(timeout=250)[0]
+    assert not app.objects, output
+    assert len(set(re.findall(r"objects: (\d+)%", output))) > 5
+
+
+@EXTENDED
+@pytest.mark.parametrize("command", [RUN, LOCUST], ids=["run", "locust"])
+def test_ctrl_c_ends_a_slow_clean_up_and_lists_the_rest(app, tmp_path, command) -> None:
+    new_api(app, tmp_path)
+    is_due = slow_deletes(app, 30)
+    with start(app, tmp_path, command, "-t", "60s") as process:
+        assert is_due.wait(DEADLINE_S)
+        process.terminate()
+        for _ in range(1 if command is RUN else 2):
+            assert any(re.search(r"objects: \d+%", line) for line in process.stdout)
+            process.send_signal(signal.SIGINT)
+        output = process.stdout.read()
+    assert set() < set(app.objects) <= warned(output), output
+    assert len(warned(output)) <= len(app.objects) + 1, "only an interrupted request is in doubt"

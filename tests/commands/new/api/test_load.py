@@ -1,0 +1,59 @@
+"""The generated plan fits the application, and its run does not conceal failed updates."""
+
+import threading
+import time
+import tomllib
+
+import pytest
+
+from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Measured, pace_for
+from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
+from tests.commands.new.api.application import Handler, description
+from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
+
+
+@pytest.mark.parametrize(("refuses", "users"), [(True, 1), (False, 10)])
+def test_an_application_that_refuses_overlapping_writes_gets_one_user(app, tmp_path, refuses, users) -> None:
+    writing = threading.Lock()
+
+    class OneWriter(Handler):
+        def do_POST(self):
+            if not writing.acquire(blocking=not refuses):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.send_error(503)
+                return
+            time.sleep(0.2)  # the time of a write
+            writing.release()
+            self.respond()
+
+    app.description, app.RequestHandlerClass = description(FOLDERS), OneWriter
+    new_api(app, tmp_path)
+    plan = tomllib.loads((tmp_path / "plan.toml").read_text())
+    assert (plan["load"]["users"], "tolerate" in plan, app.objects) == (users, False, {})
+
+
+@pytest.mark.parametrize("start_s", [0.1, 40.0])
+@pytest.mark.parametrize("request_s", [0.002, 0.3])
+@pytest.mark.parametrize("failure", ["", "503"])
+def test_every_request_recurs_after_the_recovery_deadline(start_s, request_s, failure) -> None:
+    pace = pace_for(Measured(14, request_s, 200, start_s, failure), has_fault=True)
+    left_s = pace.run_time_s - (pace.fault_at_s + RESTART_AFTER_S + start_s + RECOVERY_BOUND_S)
+    assert left_s * pace.users / (5 * request_s + pace.wait_s) >= 2 * 14
+    assert pace.fault_at_s > 200 * request_s
+
+
+@pytest.mark.parametrize(("status", "fields"), [(500, "['body', 'title']"), (422, None)])
+def test_updates_that_get_server_errors_stay_in_the_load(app, tmp_path, status, fields) -> None:
+    app.description, app.intercept = description(FOLDERS), lambda method, *_: method == "PATCH" and (status, {})
+    new_api(app, tmp_path)
+    assert declared(tmp_path)["folders"].get("fields") == fields
+
+
+@pytest.mark.extended
+def test_a_run_whose_updates_get_server_errors_is_no_pass(app, tmp_path) -> None:
+    app.description, app.intercept = description(FOLDERS), lambda method, *_: method == "PATCH" and (500, {})
+    new_api(app, tmp_path)
+    plan = tmp_path / "plan.toml"
+    plan.write_text(plan.read_text().partition("[thresholds]")[0])
+    done = run_briefly(tmp_path, "-t", "3s")
+    assert done.returncode in (1, 2), done.stdout + done.stderr

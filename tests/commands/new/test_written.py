@@ -1,0 +1,46 @@
+"""What `swarmproof new protocol` and `swarmproof new store` write works at once, far from this repository."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.commands.new.elsewhere import Written, run, write_new
+
+
+@pytest.fixture(scope="module", params=["protocol", "store"])
+def written(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Written:
+    return write_new(request.param, tmp_path_factory.mktemp("elsewhere"))
+
+
+def test_it_writes_a_folder_of_small_files(written: Written) -> None:
+    assert {path.name for path in written.folder.iterdir()} == written.files
+    assert [path.name for path in written.folder.iterdir() if "$" in path.read_text(encoding="utf-8")] == []
+    file, line = written.main
+    assert line in (written.folder / file).read_text(encoding="utf-8")
+
+
+def test_what_it_writes_is_in_good_order(written: Written) -> None:
+    rules = ["--select", "E,F,W,B,C4,UP,SIM,PL,RUF,PT,RET,PERF", "--ignore", "PLR2004"]
+    for rest in (["check", *rules], ["format", "--check"]):
+        done = run("ruff", *rest, "--no-cache", "--isolated", "--line-length", "120", ".", directory=written.folder)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.extended
+def test_the_tests_that_it_writes_pass(written: Written) -> None:
+    done = run("pytest", "-q", "-p", "no:cacheprovider", directory=written.folder)
+    assert done.returncode == 0, done.stdout
+    assert " passed" in done.stdout
+
+
+def test_files_that_exist_are_left_alone(written: Written) -> None:
+    done = run("swarmproof.commands.cli", "new", written.kind, written.folder.name, directory=written.folder.parent)
+    assert done.returncode == 3
+    assert "already exists and was not changed" in done.stderr
+
+
+def test_a_name_that_cannot_be_is_refused(written: Written, tmp_path: Path) -> None:
+    done = run("swarmproof.commands.cli", "new", written.kind, "My-Own", directory=tmp_path)
+    assert done.returncode == 3
+    assert f"'My-Own' cannot be the name of a {written.kind}" in done.stderr
+    assert list(tmp_path.iterdir()) == []

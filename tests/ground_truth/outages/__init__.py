@@ -1,0 +1,1 @@
+"""Outages and recoveries, compared with the server's log."""

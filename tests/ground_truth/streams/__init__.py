@@ -1,0 +1,1 @@
+"""Streamed responses, compared with the server's log."""

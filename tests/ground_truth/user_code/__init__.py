@@ -1,0 +1,1 @@
+"""Errors and late checks in a user's script."""

@@ -1,0 +1,186 @@
+"""Connection attempts, logins and pushes in simulated loads. The server is down from 5 s to 8 s of 25 s."""
+
+from collections import Counter
+
+import pytest
+
+from swarmproof.judge.case import Protocol
+from swarmproof.judge.checks import invariants, protocol
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
+from swarmproof.records.measurements.evidence import _CONNECTS, DATAGRAM_CONNECTS, Evidence
+from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.invariants import VIOLATED
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, NOT_RECONNECTED, SETUP_NOT_REPEATED
+from tests.judge.outages.test_impact import Load, between
+
+CALL, DIAL, LOGIN, TICK = "rpc call", "rpc connect", "rpc login", "rpc push tick"
+FOREVER = between(5, 99)
+
+
+class Session(Load):
+    def __init__(self, *, faults=((5, 8),)):
+        super().__init__(1, times=faults)
+        self.evidence = Evidence()
+        for name, role in {DIAL: Role.CONNECT, LOGIN: Role.SETUP, TICK: Role.PUSH}.items():
+            self.evidence.note_role(name, role)
+        self.evidence.intervals.add(TICK)
+        self.facts["targets"] = [{"name": "db", "kind": "command", "address": "tcp://127.0.0.1:7000"}]
+
+    def at(self, name, times, outcome=OK, count=10):
+        for at_s in [*times] * count:
+            self.recorder.record(name, self.ns(at_s), self.ns(at_s), self.ns(at_s + 0.001), outcome)
+        return self
+
+    def redial(self, accepted_s=8):
+        self.at(DIAL, [0]).at(DIAL, range(5, accepted_s), FAILED)
+        return self.at(DIAL, [accepted_s]) if accepted_s < self.end_s else self
+
+    def seconds(self, times):
+        return Counter(self.ns(at_s) // 10**9 for at_s in times)
+
+    def observe(self, kind, times, subject=CALL):
+        self.evidence.observed[kind, subject] = "", self.seconds(times)
+        return self
+
+    def case(self, **limits):
+        self.facts["thresholds"] = limits
+        case = super().case()
+        case.latency.evidence.add(self.evidence.take())
+        case.protocol = Protocol()
+        return case
+
+
+def test_redials_keep_their_row_and_leave_the_totals():
+    case = Session().redial().send(CALL, 4).case(rate="> 5/s", fail_ratio="< 1%")
+    assert (case.latency.summary().count, case.latency.summary(DIAL).failed) == (100, 30)
+    assert [result["measured"] for result in thresholds.check(case).evidence["results"]] == pytest.approx([4, 0])
+
+
+@pytest.mark.parametrize("limit", [{"rate": "> 1/s"}, {"fail_ratio": "< 1%"}])
+@pytest.mark.parametrize("calls", [None, {"fails": between(0, 99)}, {"takes": between(0, 99, 99)}])
+def test_a_server_that_accepts_no_connection_misses_the_limits(calls, limit):
+    load = Session(faults=()).at(DIAL, range(25), FAILED)
+    if calls:
+        load.send(CALL, 4, **calls)
+    assert thresholds.check(load.case(**limit)).verdict == MISSED
+
+
+def test_listeners_that_are_refused_until_the_end_miss_the_fail_ratio():
+    case = Session().redial(25).send(TICK, 20, until_s=5).case(fail_ratio="< 1%")
+    assert (thresholds.check(case).verdict, liveness.check(case).verdict) == (MISSED, INVALID)
+
+
+@pytest.mark.parametrize(
+    ("name", "is_attempt"),
+    [("kv connect", True), ("F00D connect", True), ("GET connect", False), ("rpc a connect", False)],
+)
+def test_a_run_without_roles_is_read_by_its_names(name, is_attempt):
+    assert Load(0).send(name, 1).case().latency.summary().count == (0 if is_attempt else 25)
+
+
+@pytest.mark.parametrize(
+    ("name", "requests", "accepted_s", "limit", "expected"),
+    [
+        (CALL, {"fails": FOREVER}, 8, "< 8s", (UNKNOWN, UNKNOWN)),
+        (CALL, {"fails": between(5, 21)}, 8, "< 8s", (UNKNOWN, UNKNOWN)),
+        (TICK, {"until_s": 5}, 8, "< 8s", (UNKNOWN, UNKNOWN)),
+        (CALL, {"fails": FOREVER}, 8, "< 1s", (UNKNOWN, MISSED)),
+        (CALL, {"fails": between(5, 8)}, 8, "< 8s", (VALID, VALID)),
+        (CALL, {"fails": between(5, 8)}, 8, "< 2.5s", (VALID, MISSED)),
+        (CALL, {"fails": FOREVER}, 22, "< 8s", (INVALID, MISSED)),
+        (CALL, {"fails": FOREVER}, 25, "< 8s", (INVALID, MISSED)),
+        ("rpc of another class", {"fails": FOREVER}, 8, "< 8s", (INVALID, MISSED)),
+    ],
+)
+def test_only_what_a_missing_login_can_explain_is_unknown(name, requests, accepted_s, limit, expected):
+    load = Session().redial(accepted_s).send(name, 20, **requests).observe(SETUP_NOT_REPEATED, range(accepted_s, 25))
+    load.evidence.after_on_start |= {CALL, TICK}
+    case = load.case(recovery=limit)
+    checks = liveness.check(case), thresholds.check(case)
+    assert tuple(check.verdict for check in checks) == expected
+    assert all("on_connect" in check.reason for check in checks if check.verdict == UNKNOWN)
+
+
+@pytest.mark.parametrize(("times", "expected"), [([8], UNKNOWN), ([], INVALID)])
+def test_a_missing_login_puts_an_invariant_in_doubt(times, expected):
+    load = Session().observe(SETUP_NOT_REPEATED, times)
+    load.facts["invariants"] = [{"name": "sum", "outcome": VIOLATED, "message": "7"}]
+    assert [check.verdict for check in invariants.checks(load.case())] == [expected]
+
+
+@pytest.mark.parametrize(
+    ("dials", "datagrams", "port", "expected"),
+    [
+        ([0], [], 7000, UNKNOWN),
+        ([0, 9], [], 7000, INVALID),
+        ([0], [], 7001, INVALID),  # its connection was to a service in front of the one that was killed
+        ([0], [0], 7000, INVALID),
+    ],
+)
+def test_a_script_with_its_own_socket_must_dial_again_to_convict(dials, datagrams, port, expected):
+    load = Session().send("TCP ping", 20, FOREVER)
+    load.evidence.heard.add("TCP ping")
+    load.evidence.count_destination(f"127.0.0.1:{port}", 1)
+    load.evidence.activity |= {_CONNECTS: load.seconds(dials), DATAGRAM_CONNECTS: load.seconds(datagrams)}
+    assert liveness.check(load.case()).verdict == expected
+
+
+@pytest.mark.parametrize(("refusals", "expected"), [((), UNKNOWN), (range(5, 25), INVALID)])
+def test_a_lost_connection_convicts_only_if_new_ones_are_refused(refusals, expected):
+    load = Session().at(DIAL, [0]).at(DIAL, refusals, FAILED).send(CALL, 20, FOREVER)
+    assert liveness.check(load.observe(NOT_RECONNECTED, range(8, 25)).case()).verdict == expected
+
+
+@pytest.mark.parametrize("name", [LOGIN, TICK])
+def test_what_comes_with_each_connection_has_no_outage(name):
+    load = Session(faults=[(5, 5.2)]).at(DIAL, [0, 5.2]).at(name, [0, 5.2], count=100).send(CALL, 20)
+    check = liveness.check(load.case())
+    assert (check.verdict, [row["name"] for row in check.evidence["requests"]]) == (VALID, [CALL])
+
+
+@pytest.mark.parametrize("name", [LOGIN, TICK])
+def test_logins_and_pushes_do_not_stand_in_for_failing_tasks(name):
+    case = Session().redial().send(name, 5).send(CALL, 5, between(0, 99)).case()
+    assert (liveness.check(case).verdict, protocol.check(case).verdict) == (UNKNOWN, UNKNOWN)
+
+
+def test_pushes_are_counted_apart_and_unchecked_replies_are_named():
+    load = Session().at(TICK, [1]).at(CALL, [1], count=3)
+    load.evidence.unchecked.add(CALL)
+    check = protocol.check(load.case())
+    assert (check.verdict, check.evidence["replies_checked"], check.evidence["pushes"]) == (VALID, 3, 10)
+    assert [CALL in line for line in check.not_checked] == [True]
+
+
+@pytest.mark.parametrize(("results", "expected"), [(0, UNKNOWN), (1, VALID)])
+def test_accepted_errors_alone_are_not_valid(results, expected):
+    load = Session().at(CALL, range(25), count=1).observe(ACCEPTED_ERRORS, range(25))
+    case = load.at("rpc other", range(25), count=results).case()
+    assert (protocol.check(case).verdict, liveness.check(case).verdict) == (expected, expected)
+
+
+@pytest.mark.parametrize("start_s", [1000.0, 1000.25, 1000.5, 1000.75])
+def test_the_outage_of_users_that_run_in_step_is_measured(start_s):
+    load = Session(faults=())
+    load.start_s = start_s
+    load.faults = [FaultRecord(1, "kill", "db", "db", requested_ns=load.ns(5), took_effect=True, healed_ns=load.ns(8))]
+    load.at(DIAL, [0, 8.1]).at(DIAL, [6.3, 7, 7.9], FAILED).at(CALL, [0.3, 2.3, 4.3, *range(10, 25, 2)])
+    for _ in range(10):
+        load.recorder.record(CALL, load.ns(6.3), load.ns(8.1), load.ns(8.1), OK)
+    assert 3.1 <= load.case().impacts[0].recovery_s <= 4.1
+
+
+@pytest.mark.parametrize(("later", "verdict"), [([], UNKNOWN), (range(9, 25), VALID)])
+def test_pushes_that_end_with_an_error_after_the_restart_have_not_recovered(later, verdict):
+    load = Session().redial().send(CALL, 4, fails=between(5, 8))
+    load.at(TICK, [*range(5), *later], count=2).at(TICK, [7.9], FAILED, count=2)
+    assert liveness.check(load.case()).verdict == verdict
+
+
+@pytest.mark.parametrize(("times", "notes"), [([], 1), ([3], 0)])
+def test_listeners_that_got_nothing_are_listed_as_not_checked(times, notes):
+    assert len(protocol.check(Session(faults=()).send(CALL, 4).at(TICK, times).case()).not_checked) == notes

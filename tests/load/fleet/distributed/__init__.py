@@ -1,0 +1,1 @@
+"""A master with its workers."""

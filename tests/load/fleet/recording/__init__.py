@@ -1,0 +1,1 @@
+"""What a Locust process records."""

@@ -1,0 +1,145 @@
+"""Whatever Locust hears of is in our records too, once, whoever fired the event."""
+
+import time
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from locust.env import Environment
+
+from swarmproof.judge import judge
+from swarmproof.load.fleet.recording.other_clients import OthersRequests, record_all_requests
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run_directory import RUN_JSON
+from tests.load.fleet.pages import SLOW_S, pages
+from tests.locustfiles.runs import run_locust
+from tests.support.leftovers import swarmproof
+from tests.support.processes import ServerProcess
+from tests.support.verdicts import assert_exit
+
+SCENARIO = str(Path(__file__).with_name("stock_scenario.py"))
+
+
+@pytest.fixture
+def hear() -> Iterator[Any]:
+    recorder.latency.reset()
+    recorder.evidence.take()
+    yield OthersRequests()
+    recorder.latency.reset()
+    recorder.evidence.take()
+
+
+def recorded() -> LatencyStore:
+    store = LatencyStore()
+    store.add(recorder.flush())
+    return store
+
+
+def test_times_are_kept_to_the_microsecond_and_failures_are_failures(hear: Any) -> None:
+    hear(request_type="GET", name="/a", response_time=1.2345, response_length=3, exception=None)
+    hear(request_type="GET", name="/a", response_time=7, exception=ValueError("no"), start_time=time.time() - 0.007)
+    store = recorded()
+    assert store.outcomes("GET /a") == (1, 1, 0, 0)
+    assert store.histogram("GET /a").min_us == 1234
+    assert store.histogram("GET /a").max_us == 7000
+    assert store.evidence.heard == {"GET /a"}
+
+
+@pytest.mark.parametrize("took", [np.float32(500), np.int16(500), Decimal(500)])
+def test_any_kind_of_number_is_a_time(hear: Any, took: Any) -> None:
+    hear(request_type="GET", name="/a", response_time=took)
+    assert recorded().histogram("GET /a").max_us == 500_000
+
+
+@pytest.mark.parametrize("took", [None, float("nan"), float("inf"), -1, "soon"])
+def test_what_is_no_time_is_counted_and_in_no_percentile(hear: Any, took: Any) -> None:
+    hear(request_type="GET", name="/a", response_time=took)
+    store = recorded()
+    assert store.outcomes("GET /a") == (1, 0, 0, 0)
+    assert store.histogram("GET /a").total == 0
+
+
+@pytest.mark.parametrize("start_s", [0.0, 5e12, -3.0, pytest.param(time.perf_counter(), id="perf_counter")])
+def test_a_start_of_another_clock_does_not_move_a_request_to_another_year(hear: Any, start_s: float) -> None:
+    hear(request_type="GET", name="/a", response_time=5, start_time=start_s)
+    (second,) = recorded().seconds()
+    assert abs(second - time.monotonic()) < 5
+
+
+def test_a_scenario_that_records_by_itself_is_not_counted_twice(hear: Any) -> None:
+    now_ns = time.monotonic_ns()
+    recorder.latency.record("clock tick", now_ns - 2_345_678, now_ns, now_ns)
+    hear(request_type="clock", name="tick", response_time=2.345678)
+    hear(request_type="clock", name="tick", response_time=2.345678)  # another one
+    assert recorded().outcomes("clock tick") == (2, 0, 0, 0)
+
+
+def test_our_clients_still_count_in_batches(hear: Any) -> None:
+    """They fire no event as long as only listeners are there that need not hear of them."""
+    from swarmproof.load.recording.requests import Recording
+
+    environment = Environment()
+    environment.create_local_runner()
+    record_all_requests(environment)
+    recording = Recording(environment, "envelope", "", dict)
+    fired: list[str] = []
+    recording._fire = lambda **event: fired.append(event["name"])
+    recording.succeeded("echo", 1, 2, 3)
+    assert fired == []
+    environment.events.request.add_listener(lambda **_: None)
+    recording.succeeded("echo", 1, 2, 3)
+    assert fired == ["echo"]
+    recording.statistics.flush()
+    environment.runner.quit()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("processes", [(), pytest.param(("--processes", "2"), marks=pytest.mark.extended)])
+def test_stock_users_beside_ours_are_in_rows_and_thresholds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, processes: tuple[str, ...]
+) -> None:
+    limits = ("--threshold", "p99 < 50ms; p50{GET /slow} > 90ms; p50{own thing} > 1.2s")
+    with pages() as address, ServerProcess("envelope") as server:
+        monkeypatch.setenv("PAGES", address)
+        monkeypatch.setenv("ENVELOPE", f"tcp://127.0.0.1:{server.address[1]}")
+        result = run_locust(SCENARIO, tmp_path, *limits, *processes, users=6, seconds=2)
+    assert result.exit_code == 4, result.log
+    limits_of = result.run.read_json(RUN_JSON)["threshold_results"]["evidence"]["results"]
+    assert [limit["holds"] for limit in limits_of] == [False, True, True], limits_of
+    store = LatencyStore.load(result.run)
+    for name, operation in {"/slow": "GET /slow", "thing": "own thing", "echo": "envelope echo"}.items():
+        assert store.summary(operation).count == result.requests(name) > 0
+    assert store.histogram("GET /slow").min_us >= SLOW_S * 1e6
+    assert store.outcomes("GET /missing")[0] == 0 < store.outcomes("GET /missing")[1]
+    check = judge(result.run).check("protocol")
+    assert check.evidence["replies_checked"] == store.outcomes("envelope echo")[0]
+
+
+@pytest.mark.parametrize(
+    "code", [pytest.param(0, marks=pytest.mark.extended), 1, pytest.param(3, marks=pytest.mark.extended)]
+)
+def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(code: int, tmp_path: Path) -> None:
+    """What it says of its own test, by Locust's exit code, is a threshold."""
+    text = (
+        "from locust import HttpUser, events, task\n\n"
+        "@events.quitting.add_listener\n"
+        "def decide(environment, **_):\n"
+        "    environment.process_exit_code = CODE\n\n"
+        "class Page(HttpUser):\n"
+        "    @task\n"
+        "    def read(self):\n"
+        "        assert self.client.get('/slow').status_code == 200\n"
+    )
+    (tmp_path / "stock.py").write_text(text.replace("CODE", str(code)))
+    with pages() as address:
+        (tmp_path / "plan.toml").write_text(
+            f'[load]\nlocustfile = "stock.py"\nhost = "{address}"\nusers = 2\nrun_time = "2s"\n'
+        )
+        done = swarmproof("run", "plan.toml", directory=tmp_path)
+    assert_exit(done, tmp_path, 4 if code else 0)
+    assert "responses passed their clients' checks" in done.stdout
+    assert (f"MISSED  the locustfile failed the test: it set exit code {code}" in done.stdout) is (code > 0)

@@ -1,0 +1,1 @@
+"""Options, hosts and jobs of a Locust process."""

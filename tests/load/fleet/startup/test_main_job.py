@@ -1,0 +1,191 @@
+"""`locust` without `-f` in the checkout: headless, in the web UI and with workers, to a verdict."""
+
+import json
+import signal
+import sys
+import urllib.parse
+import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+import requests
+
+from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.progress import ProgressReader
+from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.running.plan.main_job import TARGET_OF_OPTION, Job, plan_text
+from swarmproof.running.plan.schema import parse_plan
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.support.processes import ROOT, Process, ServerProcess, wait_until
+
+Locust = Callable[..., Process]
+LOCUST = (sys.executable, "-m", "locust")
+WITHIN_S = 120
+
+
+@pytest.fixture
+def run(tmp_path: Path) -> RunDirectory:
+    return RunDirectory(tmp_path / "run")
+
+
+@pytest.fixture
+def locust(run: RunDirectory) -> Iterator[Locust]:
+    with ExitStack() as stack:
+        environment = {"SWARMPROOF_RUN_DIR": str(run.path)}
+        yield lambda line: stack.enter_context(closing(Process([*LOCUST, *line.split()], env=environment)))
+
+
+def assert_valid(run: RunDirectory, *, kills: int, exit_code: int | None = None) -> None:
+    """A starved machine may leave the generator late or a kill without writes before it; nothing else."""
+    verdict = run.read_json(VERDICT_JSON)
+    checks = {check["name"]: check["verdict"] for check in verdict["checks"]}
+    assert {checks[name] for name in ("protocol", "durability", "linearizability")} == {"valid"}, verdict["summary"]
+    assert not kills or checks["liveness"] == "valid", verdict["summary"]
+    is_starved = checks["generator"] == "unknown" or "too little load" in verdict["summary"]
+    assert verdict["verdict"] == "valid" or is_starved, verdict["summary"]
+    assert verdict["harness_problems"] == []
+    assert exit_code in (None, verdict["exit_code"])
+    assert sum(fault.took_effect for fault in read_faults(run)) == kills
+    (reads,) = run.read_json(RUN_JSON)["final_reads"].values()
+    assert list(reads["nodes"].values()) == [reads["keys"]] * 3
+
+
+def wait_for_load(run: RunDirectory) -> None:
+    wait_until(lambda: any(line["count"] > 300 for line in ProgressReader(run).read_new()), "load", WITHIN_S)
+
+
+def assert_ended(processes: list[psutil.Process]) -> None:
+    def runs(process: psutil.Process) -> bool:
+        with suppress(psutil.NoSuchProcess):
+            return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+        return False
+
+    assert len(processes) >= 8  # seven servers and Locust
+    wait_until(lambda: not any(map(runs, processes)), "every process to end", 30)
+
+
+@pytest.mark.parametrize("run_time_s", [5, 6, 10, 60, 86_400])
+def test_the_leader_is_back_by_the_middle_of_any_run(run_time_s: int) -> None:
+    plan = parse_plan(plan_text(Job(dict.fromkeys(TARGET_OF_OPTION), run_time_s=run_time_s)), "job")
+    (kill,) = plan.faults()
+    assert 2 <= kill.at_s < kill.at_s + kill.heal_after_s <= run_time_s / 2
+    assert len(plan.target) == 5
+
+
+def test_a_cluster_of_the_users_own_is_neither_started_nor_killed() -> None:
+    plan = parse_plan(plan_text(Job({"kv_host": "kv://db:1", "f00d_host": None}, run_time_s=60)), "job")
+    assert ([target.kind for target in plan.target], plan.fault) == (["f00d"], [])
+
+
+def test_loopback_ports_are_found_in_any_address() -> None:
+    addresses = ["kv://127.0.0.1:1,db:2,localhost:3", "redis://a:b@[::1]:4/0", "http://shop:5", "", "6"]
+    assert loopback_ports(addresses) == [1, 3, 4]
+
+
+def test_ctrl_c_during_the_failover_gives_a_verdict_and_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
+    process = locust("--headless -u 20 -t 30s")
+    wait_until(lambda: any(fault.took_effect for fault in read_faults(run)), "the kill", WITHIN_S)
+    started = psutil.Process(process.pid).children(recursive=True)
+    process.signal(signal.SIGINT)
+    assert_valid(run, kills=1, exit_code=process.wait(WITHIN_S))
+    assert max(line["users"] for line in ProgressReader(run).read_new()) == 20
+    assert run.read_json(RUN_JSON)["locust_settings"] == {"applied": ["run-dir (SWARMPROOF_RUN_DIR)"], "ignored": []}
+    assert_ended(started)
+
+
+def test_a_host_that_no_user_speaks_to_is_refused(locust: Locust, run: RunDirectory) -> None:
+    assert locust("--headless -H http://127.0.0.1:1").wait(WITHIN_S) == 3
+    assert not run.path.exists()
+
+
+def test_the_users_own_locustfile_outranks_the_main_job(tmp_path: Path) -> None:
+    for name in ("pyproject.toml", "locustfiles"):
+        (tmp_path / name).symlink_to(ROOT / name)
+    (tmp_path / "locustfile.py").write_text("raise SystemExit(42)")
+    with closing(Process(["env", "-C", str(tmp_path), *LOCUST, "--list"])) as process:
+        assert process.wait(WITHIN_S) == 42
+
+
+@pytest.mark.soak
+def test_a_given_host_is_loaded_and_a_missed_threshold_is_the_exit_code(locust: Locust, run: RunDirectory) -> None:
+    with ServerProcess("envelope") as server:
+        options = f"--threshold p99<1us --csv {run.path.parent}/own"
+        code = locust(f"--headless -u 2 -t 2 -H tcp://127.0.0.1:{server.port} {options}").wait(WITHIN_S)
+    assert code == run.read_json(VERDICT_JSON)["exit_code"] == 4
+    assert run.read_json(RUN_JSON)["targets"] == []
+    assert (run.path.parent / "own_stats.csv").exists()
+
+
+@pytest.mark.soak
+def test_sigterm_before_the_kill_is_judged_on_what_happened(locust: Locust, run: RunDirectory) -> None:
+    process = locust("--headless -u 20 -t 10m")
+    wait_for_load(run)
+    assert_valid(run, kills=0, exit_code=process.stop(WITHIN_S))
+    assert run.read_json(VERDICT_JSON)["not_checked"]
+
+
+@pytest.mark.soak
+def test_sigkill_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
+    process = locust("--headless -u 20 --processes 2")
+    wait_for_load(run)
+    started = psutil.Process(process.pid).children(recursive=True)
+    process.signal(signal.SIGKILL)
+    assert_ended(started)
+
+
+@pytest.mark.soak
+def test_master_and_workers(locust: Locust, run: RunDirectory) -> None:
+    (port,) = free_ports(1)
+    master = locust(f"--master --headless -u 20 -t 10s --expect-workers 2 --master-bind-port {port}")
+    workers = [locust(f"--worker --master-port {port}") for _ in range(2)]
+    assert_valid(run, kills=1, exit_code=master.wait(WITHIN_S))
+    assert [worker.wait(WITHIN_S) for worker in workers] == [0, 0]
+
+
+class WebUI:
+    def __init__(self) -> None:
+        (self.port,) = free_ports(1)
+
+    def ask(self, path: str, **form: object) -> Any:
+        data = urllib.parse.urlencode(form).encode() if form else None
+        with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{self.port}/{path}", data, 60) as reply:
+            return json.load(reply)
+
+    def judged(self, before: str = "") -> dict[str, Any]:
+        def page() -> Any:
+            live = self.ask("swarmproof/live")
+            return live["report"] and live["run"] != before and live
+
+        return wait_until(page, "a verdict", WITHIN_S)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("processes", [0, 2])
+def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: int) -> None:
+    ui = WebUI()
+    process = locust(f"--web-port {ui.port} --processes {processes}")
+    wait_until(lambda: ui.ask("swarmproof/live"), "the web UI", WITHIN_S)
+    wait_until(lambda: len(ui.ask("stats/requests").get("workers", ())) == processes, "the workers", WITHIN_S)
+    form = {"user_count": 20, "spawn_rate": 20, "host": "kv://127.0.0.1:1"}
+    assert requests.post(f"http://127.0.0.1:{ui.port}/swarm", form, timeout=60).status_code == 400
+    assert ui.ask("swarm", user_count=20, spawn_rate=20, run_time="10m")["success"]
+    wait_for_load(run)
+    ui.ask("stop", by="hand")
+    ui.judged()
+    assert_valid(run, kills=0)
+    assert run.read_json(RUN_JSON)["interrupted"]
+
+    assert ui.ask("swarm", user_count=20, spawn_rate=20, run_time="9s", threshold="p99<1us")["success"]
+    page = ui.judged(before=run.path.name)
+    second = RunDirectory(run.path.parent / page["run"])
+    assert_valid(second, kills=1)
+    assert not second.read_json(RUN_JSON)["interrupted"]
+    assert second.read_json(RUN_JSON)["origin"] == run.read_json(RUN_JSON)["origin"]
+    assert page["standing"]["class"] == "doubtful"
+    codes = {one.read_json(VERDICT_JSON)["exit_code"] for one in (run, second)}
+    assert process.stop(WITHIN_S) == (2 if 2 in codes else 4)

@@ -1,0 +1,106 @@
+"""The examples of docs/project/extending.md, installed and run with the page's own commands."""
+
+import ast
+import inspect
+import json
+import os
+import shlex
+import subprocess
+import sys
+
+import pytest
+
+import swarmproof
+from swarmproof import plugins
+from tests.documents.commands import all_commands, files_of
+from tests.plugins.page import PAGE, register, save
+from tests.support.verdicts import assert_exit
+
+INSTALL, SYSTEM, FAULT, EXPLORE, WORKLOAD = (one.command for one in all_commands() if one.where.startswith(PAGE))
+on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the fault uses prlimit")
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    source, site = save(tmp_path_factory.mktemp("source")), tmp_path_factory.mktemp("site")
+    offline = ["--quiet", "--no-index", "--no-build-isolation", "--target", site]
+    subprocess.run([sys.executable, "-m", *shlex.split(INSTALL), *offline], cwd=source, check=True)
+    return site
+
+
+@pytest.fixture
+def run(site, tmp_path):
+    (tmp_path / "notebook.toml").write_text(files_of(PAGE)["notebook.toml"])
+
+    def run(command):
+        words, env = [sys.executable, "-m", *shlex.split(command)], os.environ | {"PYTHONPATH": str(site)}
+        return subprocess.run(words, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=200, check=False)
+
+    return run
+
+
+def checks_in(folder):
+    return {one["name"]: one for one in json.loads((folder / "runs/latest/verdict.json").read_text())["checks"]}
+
+
+@pytest.mark.extended
+def test_the_system_survives_a_kill(run, tmp_path):
+    assert_exit(run(SYSTEM), tmp_path, 0)
+    assert checks_in(tmp_path)["linearizability"]["verdict"] == "valid"
+
+
+@pytest.mark.extended
+@on_linux
+def test_the_fault_breaks_the_system_until_it_is_healed(run, tmp_path):
+    assert_exit(run(FAULT), tmp_path, 0)
+    assert checks_in(tmp_path)["faults"]["evidence"]["took_effect"] == 1
+    assert "Too many open files" in (tmp_path / "runs/latest/nodes/n1/log").read_text()
+
+
+@on_linux
+@pytest.mark.extended
+def test_explore_tries_the_fault_without_all_faults(run, tmp_path):
+    rows = json.loads(run(f"{EXPLORE} --json").stdout)["rows"]
+    assert [row["fault"] for row in rows] == [None, "file-limit notebook files=3"]
+    assert "Too many open files" in (tmp_path / rows[1]["directory"] / "nodes/n1/log").read_text()
+
+
+@pytest.mark.extended
+def test_the_workload_finds_every_note(run, tmp_path):
+    assert_exit(run(WORKLOAD), tmp_path, 0)
+    evidence = checks_in(tmp_path)["durability"]["evidence"]
+    assert evidence["acknowledged_writes"] > evidence["lost_writes"] == 0
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("workers", [0, 2])
+def test_the_workload_counts_the_notes_that_the_server_forgets(tmp_path, workers):
+    env = register(save(tmp_path, ("nodes = 1", 'nodes = 1\narguments = ["--forget"]')))
+    options = {"faults": ["kill notebook @2s restart 500ms"], "options": {"workload": "notes"}, "workers": workers}
+    result = swarmproof.run_plan(tmp_path / "notebook.toml", out=tmp_path / "runs", env=env, **options)
+    assert result.exit_code == 1
+    assert 0 < result.checks["durability"].evidence["lost_writes"] < result.total.count
+
+
+def test_the_examples_import_only_from_the_plugins_module():
+    trees = [ast.parse(text) for name, text in files_of(PAGE).items() if name.endswith(".py")]
+    modules = {node.module for tree in trees for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
+    assert {module for module in modules if module.startswith("swarmproof")} == {"swarmproof.plugins"}
+
+
+def test_names_are_imported_on_first_use_and_none_imports_locust():
+    program = """
+import sys, swarmproof.plugins
+assert "swarmproof.core.registry" not in sys.modules
+from swarmproof.plugins import *
+assert not {"locust", "gevent"} & set(sys.modules)
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_type_checkers_see_the_names_that_programs_get():
+    imports = [node for node in ast.walk(ast.parse(inspect.getsource(plugins))) if isinstance(node, ast.ImportFrom)]
+    typed = {(node.module, name.name) for node in imports for name in node.names if name.name in plugins.__all__}
+    lazy = {(f"swarmproof.{home}", name) for home, names in plugins._NAMES_BY_MODULE.items() for name in names.split()}
+    assert typed == lazy
+    assert sorted(name for _, name in lazy) == sorted(plugins.__all__)

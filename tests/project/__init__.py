@@ -1,0 +1,1 @@
+"""The repository itself: its layout, packaging, scripts and test support."""

@@ -1,0 +1,158 @@
+"""Every test has a job, every job is scheduled, and `make release-check` passes only if all of them did."""
+
+import os
+import re
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from scripts import release_check
+from tests.support import jobs, resume
+from tests.support.components import require, yaml_data
+from tests.support.processes import ROOT
+
+NAMES = ("run", "soak")
+
+
+def commit(root: Path, name: str, text: str) -> None:
+    (root / name).parent.mkdir(exist_ok=True)
+    (root / name).write_text(text)
+    (root / name).chmod(0o755)
+    subprocess.run(["git", "add", "."], cwd=root, check=True)
+    subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@b", "commit", "-qm", name], cwd=root, check=True)
+
+
+@pytest.fixture
+def root(tmp_path: Path) -> Path:
+    """Each job adds its name to `calls`, and fails while a file of that name exists."""
+    root = tmp_path / "checkout"
+    subprocess.run([require("git"), "init", "-q", root], check=True)
+    commit(root, ".gitignore", "build/\n")
+    for name in NAMES:
+        commit(root, f".ci/{name}", f"#!/bin/sh\necho {name} >>{tmp_path}/calls\ntest ! -e {tmp_path}/{name}\n")
+    return root
+
+
+def check(root: Path, *selected: str) -> tuple[int, list[str]]:
+    (calls := root.parent / "calls").write_text("")
+    return release_check.check(root, selected or NAMES, NAMES), calls.read_text().split()
+
+
+def test_only_the_jobs_that_failed_run_again(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (root.parent / "run").touch()
+    assert check(root) == (1, ["run", "soak"])
+    (root.parent / "run").unlink()
+    assert check(root) == (0, ["run"])
+    assert [line.split()[:4:3] for line in capsys.readouterr().out.splitlines()[-2:]] == [["run", "2"], ["soak", "1"]]
+    assert check(root) == (0, [])
+
+
+def test_a_job_that_did_not_run_fails_the_check(root: Path) -> None:
+    assert check(root, "soak") == (1, ["soak"])
+
+
+@pytest.mark.parametrize(("changed", "again"), [("a.py", ["run", "soak"]), ("docs/a.png", ["run"]), ("A.md", ["run"])])
+def test_a_change_outdates_the_jobs_that_depend_on_it(root: Path, changed: str, again: list[str]) -> None:
+    check(root)
+    commit(root, changed, "new")
+    assert check(root) == (0, again)
+
+
+CONFTEST = """
+from tests.support import resume
+
+def pytest_addoption(parser): parser.addoption("--job"); parser.addoption("--variant")
+def pytest_configure(config): resume.begin(config)
+def pytest_collection_modifyitems(config, items): resume.select(config, items)
+"""
+MODULE = """
+import pathlib, pytest
+
+@pytest.fixture
+def outside():
+    yield pathlib.Path("..")
+    assert not pathlib.Path("../{0}-teardown").exists()
+
+def test_it(outside):
+    with (outside / "calls").open("a") as calls: calls.write("{0} ")
+    assert not (outside / "{0}").exists()
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("workers", ["0", "1"])
+def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: str) -> None:
+    commit(root, "conftest.py", CONFTEST)
+    for name in "abc":
+        commit(root, f"cases/test_{name}.py", MODULE.format(name))
+    env = os.environ | {release_check.PASSED_TESTS: str(root.parent / "passed"), "PYTHONPATH": str(ROOT)}
+
+    def run(*failing: str, option: str = "--job=main") -> tuple[int, list[str]]:
+        (calls := root.parent / "calls").write_text("")
+        for name in failing:
+            (root.parent / name).touch()
+        command = [sys.executable, "-m", "pytest", "-p", "no:locust", option, "-n", workers]
+        code = subprocess.run(command, cwd=root, env=env, check=False).returncode
+        for name in failing:
+            (root.parent / name).unlink()
+        return code, calls.read_text().split()
+
+    assert run("a", "b-teardown") == (1, ["a", "b", "c"])
+    assert run() == (0, ["a", "b"])
+    assert run() == (0, [])
+    assert run("c", option="--variant=oldest") == (1, ["a", "b", "c"])
+    assert run(option="--variant=newest") == (0, ["a", "b", "c"])
+    assert run(option="--variant=oldest") == (0, ["c"])
+
+
+@pytest.mark.parametrize(
+    ("changed", "outdated"),
+    [
+        ("a.py", "abcd"),
+        ("tests/helper.py", "abcd"),
+        ("tests/test_a.py", "abc"),
+        ("tests/test_c.py", "c"),
+        ("A.md", "d"),
+    ],
+)
+def test_a_change_outdates_the_tests_that_depend_on_it(root: Path, changed: str, outdated: str) -> None:
+    modules = {
+        "a": "",
+        "b": "from tests.test_a import PLAN",
+        "c": "from tests import (\n    test_b,\n)",
+        "d": "import tests.pages",
+    }
+    commit(root, "tests/pages.py", "open('README.md')")
+    for name, text in modules.items():
+        commit(root, f"tests/test_{name}.py", text)
+    before = resume.Sources(root)
+    commit(root, changed, "new")
+    keys = ({name: one.key_of(f"tests/test_{name}.py") for name in modules} for one in (before, resume.Sources(root)))
+    assert {name for name, _ in next(keys).items() - next(keys).items()} == set(outdated)
+
+
+def test_uncommitted_changes_are_refused(root: Path) -> None:
+    (root / "a.py").touch()
+    assert check(root) == (2, [])
+
+
+def test_the_release_check_selects_every_job_of_the_tests() -> None:
+    targets = dict(re.findall(r"^([\w-]+):.*\n((?:\t.*\n)+)", (ROOT / "Makefile").read_text(), re.MULTILINE))
+    scripts = "".join((ROOT / ".ci" / name).read_text() for name in release_check.JOBS)
+    scripts += "".join(targets[name] for name in re.findall(r"\bmake (test[\w-]*)", scripts))
+    assert set(re.findall(r"--job (\w+)", scripts)) == set(jobs.JOBS)
+
+
+def test_the_workflow_runs_every_job() -> None:
+    workflow = yaml_data((ROOT / ".github/workflows/ci.yml").read_text())
+    scheduled = [name for job in workflow["jobs"].values() for name in job["strategy"]["matrix"]["job"]]
+    assert sorted(scheduled) == sorted(release_check.JOBS)
+
+
+def test_the_changelog_begins_with_this_version() -> None:
+    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    sections = re.findall(r"^## (\d\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    assert sections[0] == version

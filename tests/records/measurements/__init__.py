@@ -1,0 +1,1 @@
+"""Response times, metrics and counts."""

@@ -1,0 +1,141 @@
+"""`explore` and `run --repeat` on a real server that keeps its own account."""
+
+import json
+import signal
+from pathlib import Path
+
+import pytest
+
+from swarmproof.running.plan.schema import load_plan
+from tests.running.search.orders import SECRET, code_of, command, files_with_the_secret, truly_lost, write_plan
+from tests.support.leftovers import Command, await_nothing_left, swarmproof
+from tests.support.processes import wait_until
+
+
+def test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does(tmp_path):
+    result = command(tmp_path, "explore", write_plan(tmp_path, "lazy"), "--fail-fast", "--markdown", "out.md")
+    baseline, kill = result["rows"]
+    assert (result["exit_code"], code_of(baseline), baseline["fault"], baseline["lost_writes"]) == (1, 0, None, 0)
+    assert (kill["service"], kill["fault"], kill["verdict"], kill["duplicated_writes"]) == (
+        "shop",
+        "kill shop",
+        "invalid",
+        0,
+    )
+    assert 0 < kill["lost_writes"] <= truly_lost(tmp_path, kill) <= kill["lost_writes"] + 4
+    assert kill["outage_s"] > 4
+    assert kill["failed_requests"] > 0
+    assert "pause shop" in [one["fault"] for one in result["not_tried"]]
+    assert (tmp_path / "runs/latest").resolve() == Path(kill["directory"]).resolve()
+    assert f"({Path(kill['directory']).relative_to(tmp_path)}/report.html)" in (tmp_path / "out.md").read_text()
+    assert files_with_the_secret(tmp_path) == []
+    assert load_plan(f"{kill['directory']}/plan.toml")[1].load.env == {"API_TOKEN": SECRET}
+
+
+@pytest.mark.extended
+def test_the_safe_server_survives_the_same_fault(tmp_path):
+    result = command(tmp_path, "explore", write_plan(tmp_path, "safe"), "--kind", "kill", "--max-runs", "3")
+    baseline, kill = result["rows"]
+    assert (code_of(baseline), code_of(kill), kill["lost_writes"], truly_lost(tmp_path, kill)) == (0, 0, 0, 0)
+    assert len(result["runs"]) == 3
+
+
+@pytest.mark.extended
+def test_no_fault_is_blamed_for_what_fails_without_one(tmp_path):
+    plan = write_plan(tmp_path, "safe")
+    with (tmp_path / "app/locustfile.py").open("a") as file:
+        file.write("        assert False\n")
+    result = command(tmp_path, "explore", plan)
+    assert (result["exit_code"], [row["fault"] for row in result["rows"]]) == (1, [None])
+    assert result["not_tried"]
+
+
+def test_a_budget_without_room_for_a_fault_is_no_pass(tmp_path):
+    result = command(tmp_path, "explore", write_plan(tmp_path, "lazy"), "--for", "5s")
+    assert (result["exit_code"], result["ending"], result["runs"]) == (2, "budget", [])
+
+
+def test_repeat_varies_the_seed_and_counts_each_verdict(tmp_path):
+    plan = write_plan(tmp_path, "lazy")
+    words = ("--repeat", "2", "--seed", "7", "-t", "5s", "--fault", "kill shop @2s restart 0.2s", "--csv", "own")
+    assert swarmproof("run", plan, *words, directory=tmp_path, timeout_s=200).returncode == 1
+    (file,) = tmp_path.glob("runs/*/summary.json")
+    result = json.loads(file.read_text())
+    assert [json.loads(Path(run["directory"], "run.json").read_text())["seed"] for run in result["runs"]] == [7, 8]
+    invalid = sum(truly_lost(tmp_path, run) > 1 for run in result["runs"])
+    assert 0 < invalid <= result["outcomes"]["invalid"]["count"]
+    assert (tmp_path / "own_stats.csv").is_file()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], ids=lambda one: one.name)
+def test_finished_runs_are_kept_and_nothing_is_left_running(tmp_path, number):
+    process = Command("run", write_plan(tmp_path, "safe"), "-t", "3s", "--repeat", "50", directory=tmp_path)
+    try:
+        wait_until(lambda: list(tmp_path.glob("runs/*/002-*/progress.jsonl")), "the second run's load", 120)
+        process.signal(number)
+        assert process.wait(90) == (-number if number == signal.SIGKILL else 128 + number)
+        await_nothing_left(process.mark)
+    finally:
+        process.close()
+    (file,) = tmp_path.glob("runs/*/summary.json")
+    result = json.loads(file.read_text())
+    assert code_of(result["runs"][0]) == 0
+    assert result["exit_code"] != 0
+
+
+@pytest.mark.extended
+def test_a_script_keeps_its_own_option_called_repeat(tmp_path):
+    plan = write_plan(tmp_path, "safe")
+    with (tmp_path / "app/locustfile.py").open("a") as file:
+        file.write("from locust import events\n")
+        file.write('events.init_command_line_parser.add_listener(lambda parser: parser.add_argument("--repeat"))\n')
+    assert swarmproof("run", plan, "--repeat", "often", "--dry-run", directory=tmp_path).returncode == 0
+
+
+@pytest.mark.extended_except("explore app/locustfile.py", "shrink app", "capacity app/plan.toml")
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("explore", "app/locustfile.py"),
+        ("explore", "app/plan.toml", "--service", "nobody"),
+        ("explore", "app/plan.toml", "--kind", "bit-flip"),
+        ("explore", "app/plan.toml", "--for", "soon"),
+        ("explore", "app/plan.toml", "--max-disk", "plenty"),
+        ("explore", "app/plan.toml", "--markdown", "no/such/file.md"),
+        ("run", "envelope", "--for", "1m"),
+        ("run", "envelope", "--repeat", "2", "--dry-run"),
+        ("shrink", "app"),
+        ("capacity", "app/plan.toml"),
+        ("capacity", "app/plan.toml", "--threshold", "rate > 5"),
+        ("capacity", "app/plan.toml", "--threshold", "p99 < 300"),
+        ("capacity", "app/plan.toml", "--threshold", "p99 < 1s", "--fault", "kill shop @3s"),
+        ("capacity", "app/plan.toml", "--threshold", "p99 < 1s", "--max-rate", "1..5 in 3s"),
+    ],
+    ids=" ".join,
+)
+def test_bad_input_gets_one_message_and_starts_nothing(tmp_path, words):
+    write_plan(tmp_path, "safe")
+    done = swarmproof(*words, directory=tmp_path)
+    assert (done.returncode, done.stdout, len(done.stderr.splitlines())) == (3, "", 1), done.stderr
+    assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.extended
+def test_a_slow_recovery_gets_a_longer_run_which_decides(tmp_path):
+    plan = write_plan(tmp_path, "safe")
+    wrapper = json.dumps(["sh", "-c", 'test -e {data}/orders && sleep 6; exec "$@"', "sh"])[:-1]
+    (tmp_path / plan).write_text((tmp_path / plan).read_text().replace("command = [", f"command = {wrapper}, "))
+    result = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "3")
+    _, short, long = result["runs"]
+    assert (short["verdict"], code_of(long), result["rows"][-1]["number"]) == ("unknown", 0, long["number"])
+
+
+@pytest.mark.extended
+def test_a_service_that_starts_slowly_gets_time_to_restart_in_its_first_run(tmp_path):
+    plan = write_plan(tmp_path, "safe")
+    wrapper = json.dumps(["sh", "-c", 'sleep 6; exec "$@"', "sh"])[:-1]
+    (tmp_path / plan).write_text((tmp_path / plan).read_text().replace("command = [", f"command = {wrapper}, "))
+    _, kill = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "2")["runs"]
+    assert code_of(kill) == 0
+    assert "| up to " in next(tmp_path.glob("runs/*/summary.md")).read_text()

@@ -1,0 +1,1 @@
+"""Following the targets during a run."""

@@ -1,0 +1,85 @@
+"""The repository's docker-compose.yml and Dockerfile, unchanged: a master and two workers survive a leader kill."""
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import requests
+
+from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from tests.servers.clients import metric
+from tests.support.processes import ROOT, wait_until
+from tests.support.verdicts import code_without_lag
+from tests.systems.compose import stand_ins
+from tests.systems.compose.engine import docker
+
+pytestmark = [pytest.mark.containers, pytest.mark.timeout(600)]
+
+MASTER = "http://127.0.0.1:8089"
+NODES = ("raft1", "raft2", "raft3")
+DEADLINE_S = 120
+
+
+def compose(*arguments: str | Path) -> str:
+    return docker("compose", "--project-name=own", *arguments, cwd=ROOT)
+
+
+@pytest.fixture
+def stack(nothing_left: None) -> Iterator[None]:
+    """Every service that runs our image."""
+    stand_ins.python_as(re.search(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.M)[1])
+    services = json.loads(compose("config", "--format=json"))["services"]
+    ours = [name for name, service in services.items() if service["image"] == "swarmproof"]
+    try:
+        compose("up", "--build", "--wait", "--scale=worker=2", *ours)
+        yield
+    finally:
+        print(compose("logs", "--tail=40"))
+        compose("down", "--volumes", "--timeout=0")
+
+
+def sample(service: str, name: str, port: int = 9300) -> float:
+    """Read where Prometheus would."""
+    return metric(docker("exec", "own-envelope-1", "wget", "-qO-", f"http://{service}:{port}/metrics"), name)
+
+
+def leader_among(nodes: set[str]) -> str:
+    return wait_until(
+        lambda: [one for one in nodes if sample(one, 'raft_role{role="leader"}')], "a leader", DEADLINE_S
+    )[0]
+
+
+def wait_for_commits(node: str, leader: str) -> None:
+    wanted = sample(leader, "raft_commit_index") + 200
+    wait_until(lambda: sample(node, "raft_commit_index") > wanted, f"new commits at {node}", DEADLINE_S)
+
+
+def ask_master(path: str) -> dict:
+    return requests.get(MASTER + path, timeout=DEADLINE_S).json()
+
+
+def test_a_leader_kill_under_distributed_load_is_valid(stack: None, tmp_path: Path) -> None:
+    wait_until(lambda: len(ask_master("/stats/requests")["workers"]) == 2, "two workers", DEADLINE_S)
+    assert requests.post(f"{MASTER}/swarm", {"user_count": 8, "spawn_rate": 8}, timeout=DEADLINE_S).json()["success"]
+    first = leader_among(set(NODES))
+    wait_for_commits(first, first)
+    assert [worker["user_count"] for worker in ask_master("/stats/requests")["workers"]] == [4, 4]
+
+    old = leader_among(set(NODES))
+    term = sample(old, "raft_term")
+    compose("kill", old)
+    new = leader_among(set(NODES) - {old})
+    assert sample(new, "raft_term") > term
+    wait_for_commits(new, new)
+    compose("up", "--wait", "--no-deps", "--no-recreate", old)
+    wait_for_commits(old, new)
+
+    requests.post(f"{MASTER}/stop", timeout=DEADLINE_S).raise_for_status()
+    wait_until(lambda: requests.get(f"{MASTER}/swarmproof/report", timeout=DEADLINE_S).ok, "the report", DEADLINE_S)
+    compose("cp", "master:/app/runs", tmp_path)
+    verdict = json.loads((tmp_path / "runs/latest/verdict.json").read_text())
+    assert {"linearizability", "durability"} <= {one["name"] for one in verdict["checks"] if one["verdict"] == "valid"}
+    assert verdict["verdict"] == "valid" or code_without_lag(EXIT_UNKNOWN, verdict) == EXIT_VALID, verdict
+    assert sample("master", f'swarmproof_verdict{{verdict="{verdict["verdict"]}"}}', 9646) == 1

@@ -1,0 +1,48 @@
+"""The shop from its compose file must get the same verdicts as from processes, with the true counts."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.running.search.orders import command
+from tests.systems.compose import images, stand_ins
+from tests.systems.compose.engine import docker
+
+pytest.register_assert_rewrite("tests.examples.shop_runs")
+
+from tests.examples.shop_runs import PLANS, SHOP, check_counts, check_outcome, run_shop  # noqa: E402
+
+pytestmark = [pytest.mark.containers, pytest.mark.usefixtures("nothing_left")]
+
+
+@pytest.fixture(scope="module")
+def shop_images() -> dict[str, str]:
+    python = stand_ins.python()
+    # This image keeps the layers cached for the build of each run.
+    docker("compose", "build", f"--build-arg=PYTHON_IMAGE={python}", cwd=SHOP)
+    return {
+        "PYTHON_IMAGE": python,
+        "POSTGRES_IMAGE": stand_ins.postgres(),
+        "NGINX_IMAGE": stand_ins.nginx(),
+        "REDIS_IMAGE": images.redis(),
+    }
+
+
+@pytest.mark.parametrize("plan", PLANS)
+def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[str, str], tmp_path: Path) -> None:
+    run = run_shop(plan, tmp_path, images=shop_images)
+    print(run)
+    check_outcome(run)
+    check_counts(run)
+
+
+def test_explore_finds_the_duplicates(
+    shop_images: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, image in shop_images.items():
+        monkeypatch.setenv(name, image)
+    plan = str(SHOP / "plans/compose/proxy-retries.toml")
+    result = command(tmp_path, "explore", plan, "--service", "app", "--kind", "pause", "--fail-fast")
+    assert (result["exit_code"], result["rows"][-1]["service"]) == (1, "app")
+    assert result["rows"][-1]["duplicated_writes"] > 0
+    assert {"db", "nginx"} <= {one["service"] for one in result["not_tried"]}

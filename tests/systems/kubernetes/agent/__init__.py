@@ -1,0 +1,1 @@
+"""The agent that injects faults inside a pod."""
