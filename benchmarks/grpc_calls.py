@@ -19,7 +19,7 @@ from typing import Final
 
 from benchmarks.call_cost import Benchmark, copy_peers, wait_for
 from benchmarks.cores import LAST
-from benchmarks.http_traffic.nginx import _free_ports, child
+from benchmarks.http_traffic.nginx import child, free_ports
 
 PEERS: Final = Path(__file__).resolve().with_name("grpc_peers")
 TITLES: Final = {"swarmproof": "swarmproof", "k6": "k6", "grpcio": "grpcio in Locust"}
@@ -37,7 +37,7 @@ def handled(port: int) -> int:
 @contextmanager
 def etcd() -> Iterator[int]:
     """Yield the port of a fresh member on the last core. Its data is in memory, so that the disk sets no pace."""
-    ports = _free_ports("client", "peer")
+    ports = free_ports("client", "peer")
     client, peer = (f"http://127.0.0.1:{port}" for port in ports.values())
     with tempfile.TemporaryDirectory(prefix="grpc-etcd-", dir="/dev/shm") as data:
         command = ["etcd", f"--data-dir={data}", "--heartbeat-interval=10", "--election-timeout=100"]

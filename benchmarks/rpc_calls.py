@@ -23,7 +23,7 @@ import psutil
 
 from benchmarks.call_cost import Benchmark, copy_peers, load, stop, wait_for
 from benchmarks.cores import LAST
-from benchmarks.http_traffic.nginx import _free_ports, child
+from benchmarks.http_traffic.nginx import child, free_ports
 from benchmarks.http_traffic.traffic import InvalidRun
 
 PEERS: Final = Path(__file__).resolve().with_name("rpc_peers")
@@ -40,7 +40,7 @@ def _counts(port: int, path: str = "/") -> dict[str, int]:
 @contextmanager
 def server() -> Iterator[int]:
     """Yield the port of a fresh server on the last core."""
-    port = _free_ports("rpc")["rpc"]
+    port = free_ports("rpc")["rpc"]
     variables = {"PATH": os.environ["PATH"], "NODE_PATH": str(PEERS.parents[1] / "tests" / "npm" / "node_modules")}
     with child(["node", str(PEERS / "server.js"), str(port)], LAST, env=variables) as process:
         wait_for(lambda: bool(_counts(port)), process)

@@ -60,7 +60,7 @@ class StoreKv(StoreBaseUser):
     @classmethod
     def target(cls, environment: Any) -> Host:
         target = super().target(environment)
-        if conflict := options._option_conflict(target.scheme):
+        if conflict := options.option_conflict(target.scheme):
             raise LocalProtocolError(conflict)
         known = () if target.scheme in RaftKvUser.schemes else store_class(target.scheme).load_options
         for name, option in options.store_options().items():

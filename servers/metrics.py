@@ -115,13 +115,13 @@ def serve_metrics_port(
         if method not in ("GET", "HEAD"):
             return METHOD_NOT_ALLOWED
         if path == "/clients":
-            return "200 OK", "application/json", orjson.dumps(_clients(group) if group is not None else [])
+            return "200 OK", "application/json", orjson.dumps(clients(group) if group is not None else [])
         return "200 OK", CONTENT_TYPE_LATEST, generate_latest(registry)
 
     return SideDoor(event, host, port, respond)
 
 
-def _clients(group: ConnectionGroup) -> list[dict[str, object]]:
+def clients(group: ConnectionGroup) -> list[dict[str, object]]:
     """Counters of each connection; a metric label for each would never be forgotten again."""
     now_s = time.monotonic()
     listed: list[dict[str, object]] = [

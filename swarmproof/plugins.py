@@ -93,7 +93,7 @@ __all__ = [
     "read_at_all_nodes",
 ]
 
-_NAMES_BY_MODULE = {
+NAMES_BY_MODULE = {
     "faults.plugin": "Fault",
     "faults.recipes": "Hold Recipe",
     "faults.fault": "Injection NoEffect",
@@ -118,7 +118,7 @@ _NAMES_BY_MODULE = {
 if not TYPE_CHECKING:  # so that type checkers report a misspelt name
 
     def __getattr__(name: str) -> Any:
-        for module, names in _NAMES_BY_MODULE.items():
+        for module, names in NAMES_BY_MODULE.items():
             if name in names.split():
                 return getattr(import_module(f"swarmproof.{module}"), name)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

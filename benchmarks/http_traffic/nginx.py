@@ -82,10 +82,10 @@ def child(command: Sequence[str], cores: slice, **options: Any) -> Iterator["sub
 def serving(traffic: Traffic) -> Iterator[Nginx]:
     """A fresh nginx on the last core, in a temporary folder that the tool may use too."""
     with tempfile.TemporaryDirectory(prefix="http-traffic-") as name:
-        folder, ports = Path(name), _free_ports("plain", "tls", "closing", "http2")
+        folder, ports = Path(name), free_ports("plain", "tls", "closing", "http2")
         # nginx closes idle connections when fewer than a sixteenth of its slots are free.
         slots, timing = traffic.users * 9 // 8 + 256, _TIMING if traffic.timed else ""
-        _write_files(folder, {**ports, "connections": slots, "details": _details(), "timing": timing})
+        _write_files(folder, {**ports, "connections": slots, "details": details(), "timing": timing})
         with child([PROGRAM, "-p", name, "-c", "nginx.conf", "-e", "stderr"], LAST) as process:
             deadline = time.monotonic() + 30
             while not (folder / "nginx.pid").exists():  # written once it listens
@@ -99,7 +99,7 @@ def serving(traffic: Traffic) -> Iterator[Nginx]:
                 server.disconnect()
 
 
-def _free_ports(*names: str) -> dict[str, int]:
+def free_ports(*names: str) -> dict[str, int]:
     with ExitStack() as stack:
         return {name: stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for name in names}
 
@@ -116,7 +116,7 @@ def _write_files(folder: Path, settings: dict[str, object]) -> None:
     subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=60)
 
 
-def _details() -> str:
+def details() -> str:
     """The entries of `split_clients`: 200 sets of JSON members, which make bodies of about 800 bytes on average."""
     chance = random.Random(0)
 

@@ -24,7 +24,7 @@ from websockets.speedups import apply_mask
 RECV_BYTES = 65_536
 # Of a lying target's answers one in so many is wrong.
 LIE_EVERY = 50
-_MSG_ID = re.compile(rb'"msg_id":"([0-9a-f]{16})"')
+MSG_ID = re.compile(rb'"msg_id":"([0-9a-f]{16})"')
 _KEY = re.compile(rb"sec-websocket-key: *(\S+)", re.IGNORECASE)
 
 
@@ -62,10 +62,10 @@ def f00d(peer: Peer, data: bytes) -> bytes:
     cut = data.rfind(b"}") + 1  # packets are flat objects: they end at a brace
     peer.rest = data[cut:]
     head = b'\xf0\x0d\x01\0\0\0%c{"opcode":"ack","msg_id":"' % len(b'{"opcode":"ack","msg_id":"0123456789abcdef"}')
-    return b"".join([head + msg_id + b'"}' for msg_id in _MSG_ID.findall(data[:cut])])
+    return b"".join([head + msg_id + b'"}' for msg_id in MSG_ID.findall(data[:cut])])
 
 
-def _shake_hands(peer: Peer, data: bytes) -> bytes:
+def shake_hands(peer: Peer, data: bytes) -> bytes:
     peer.rest += data
     if b"\r\n\r\n" not in peer.rest:
         return b""
@@ -80,7 +80,7 @@ def _shake_hands(peer: Peer, data: bytes) -> bytes:
     )
 
 
-def _messages(peer: Peer, data: bytes) -> list[tuple[int, bytes]]:
+def messages(peer: Peer, data: bytes) -> list[tuple[int, bytes]]:
     """(first byte, payload) of each whole frame."""
     if peer.rest:
         data = peer.rest + data
@@ -106,7 +106,7 @@ def _messages(peer: Peer, data: bytes) -> list[tuple[int, bytes]]:
     return found
 
 
-def _frame(first: int, payload: bytes) -> bytes:
+def frame(first: int, payload: bytes) -> bytes:
     length = len(payload)
     if length < 126:
         return bytes((first, length)) + payload
@@ -118,18 +118,18 @@ def _frame(first: int, payload: bytes) -> bytes:
 def websocket_echo(peer: Peer, data: bytes) -> bytes:
     """Messages back as they came; pings and closes too, near enough."""
     if not peer.is_open:
-        return _shake_hands(peer, data)
-    return b"".join([_frame(first, payload) for first, payload in _messages(peer, data)])
+        return shake_hands(peer, data)
+    return b"".join([frame(first, payload) for first, payload in messages(peer, data)])
 
 
 def websocket_rpc(peer: Peer, data: bytes) -> bytes:
     """The four methods in the first dialect."""
     if not peer.is_open:
-        return _shake_hands(peer, data)
+        return shake_hands(peer, data)
     answers = []
-    for first, payload in _messages(peer, data):
+    for first, payload in messages(peer, data):
         if first != 0x81:
-            answers.append(_frame(first, payload))
+            answers.append(frame(first, payload))
             continue
         request = orjson.loads(payload)
         method, params = request["method"], request["params"]
@@ -141,7 +141,7 @@ def websocket_rpc(peer: Peer, data: bytes) -> bytes:
             result = {"timestamp": time.time()}
         elif method == "error_test":
             result, error = None, {"code": -32603, "message": "Test error"}
-        answers.append(_frame(0x81, orjson.dumps({"id": request["id"], "result": result, "error": error})))
+        answers.append(frame(0x81, orjson.dumps({"id": request["id"], "result": result, "error": error})))
     return b"".join(answers)
 
 

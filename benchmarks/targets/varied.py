@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 import orjson
 
-from benchmarks.targets.fast import _MSG_ID, Peer, _frame, _messages, _shake_hands, serve
+from benchmarks.targets.fast import MSG_ID, Peer, frame, messages, serve, shake_hands
 
 LAYOUTS = 1_009
 
@@ -39,16 +39,16 @@ def f00d(peer: Peer, data: bytes) -> bytes:
     data = peer.rest + data
     cut = data.rfind(b"e}") + 2 if b"e}" in data else 0  # a packet ends with true} or false}
     peer.rest = data[cut:]
-    acks = [next(_acks) % {b"id": msg_id, b"seq": next(_serial)} for msg_id in _MSG_ID.findall(data, 0, cut)]
+    acks = [next(_acks) % {b"id": msg_id, b"seq": next(_serial)} for msg_id in MSG_ID.findall(data, 0, cut)]
     return b"".join([b"\xf0\x0d\x01\0\0\0%c%b" % (len(ack), ack) for ack in acks])
 
 
 def websocket_rpc(peer: Peer, data: bytes) -> bytes:
     if not peer.is_open:
-        return _shake_hands(peer, data)
+        return shake_hands(peer, data)
     frames = []
-    for first, payload in _messages(peer, data):
-        frames.append(_frame(first, _reply(payload) if first == 0x81 else payload))
+    for first, payload in messages(peer, data):
+        frames.append(frame(first, _reply(payload) if first == 0x81 else payload))
     return b"".join(frames)
 
 

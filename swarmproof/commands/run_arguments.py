@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 
 from swarmproof.load.fleet.startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
-from swarmproof.running.api.execution import _OpenedPlan, is_several, open_plan
+from swarmproof.running.api.execution import OpenedPlan, is_several, open_plan
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.running.plan.early_environment import early_environment
@@ -14,7 +14,7 @@ from swarmproof.running.plan.schema import built_in_plans
 
 
 def read_arguments(
-    words: Sequence[str], run_options: Mapping[str, int], opener: Callable[[str], _OpenedPlan] = open_plan
+    words: Sequence[str], run_options: Mapping[str, int], opener: Callable[[str], OpenedPlan] = open_plan
 ) -> Answer:
     """Sort the words between swarmproof and Locust; `for_run` begins with the plan. Raises PlanError or TargetError."""
     words = list(words)

@@ -26,7 +26,7 @@ from swarmproof.commands.options import (
 )
 
 if TYPE_CHECKING:
-    from swarmproof.running.api.execution import _OpenedPlan
+    from swarmproof.running.api.execution import OpenedPlan
     from swarmproof.running.search.series import Settings
 
 DEFAULT_BUDGET = "10m"
@@ -195,7 +195,7 @@ def shrink(
 
 
 def repeat_run(
-    plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: "_OpenedPlan | None" = None
+    plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: "OpenedPlan | None" = None
 ) -> int:
     """Run `--repeat` with the parameters of `swarmproof run` in `given`. Returns the exit code. Raises PlanError."""
     from swarmproof.running.api.options import RunOptions, as_json

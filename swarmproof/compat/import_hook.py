@@ -95,9 +95,9 @@ def _spec_with_aliases(name: str, path: Sequence[str] | None) -> ModuleSpec | No
     """The spec of one of today's modules that has old attribute names; None for any other module."""
     if not name.startswith("swarmproof.") or name in _PARTS_OF_THE_HOOK:
         return None
-    from swarmproof.compat.aliases import _has_aliases
+    from swarmproof.compat.aliases import has_aliases
 
-    spec = _find_without_hook(name, path) if _has_aliases(name) else None
+    spec = _find_without_hook(name, path) if has_aliases(name) else None
     if spec is not None:
         spec.loader = _AliasingLoader(spec.loader)  # type: ignore[assignment]
     return spec

@@ -11,18 +11,18 @@ EXIT_INTERRUPTED: Final = 130  # 128 + SIGINT, as shells have it
 EXIT_TERMINATED: Final = 143  # 128 + SIGTERM
 
 #: From the best result to the worst. A proven violation outranks a harness error.
-_BY_SEVERITY: Final = (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_HARNESS, EXIT_INVALID)
+BY_SEVERITY: Final = (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_HARNESS, EXIT_INVALID)
 _OF_VERDICTS: Final = {"valid": EXIT_VALID, "invalid": EXIT_INVALID, "unknown": EXIT_UNKNOWN}
 
 
-def _worst(*exit_codes: int) -> int:
+def worst(*exit_codes: int) -> int:
     """The most severe of the exit codes of several results."""
-    return max(exit_codes, key=_BY_SEVERITY.index)
+    return max(exit_codes, key=BY_SEVERITY.index)
 
 
-def _exit_code(verdict: str, *, missed_threshold: bool, harness_failed: bool) -> int:
+def exit_code(verdict: str, *, missed_threshold: bool, harness_failed: bool) -> int:
     """The exit code of a run. A verdict other than "valid" and "invalid" counts as "unknown"."""
-    return _worst(
+    return worst(
         _OF_VERDICTS.get(verdict, EXIT_UNKNOWN),
         EXIT_THRESHOLD if missed_threshold else EXIT_VALID,
         EXIT_HARNESS if harness_failed else EXIT_VALID,

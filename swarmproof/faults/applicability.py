@@ -105,7 +105,7 @@ def _check_http(spec: FaultSpec, victims: Sequence[Victim]) -> None:
     for victim in victims:
         # The clients of the built-in stores and servers have protocols of their own.
         is_built_in = not systems.SYSTEMS.plugin(victim.kind) and systems.SYSTEMS[victim.kind].protocol
-        if is_built_in or systems._NOT_HTTP in victim.offers:
+        if is_built_in or systems.NOT_HTTP in victim.offers:
             raise FaultMistake(
                 f"{spec.what}: {rule.kind} needs HTTP/1 without TLS, and the clients of {victim.name or victim.kind} "
                 "use another protocol; use a toxic such as reset or stall"

@@ -32,7 +32,7 @@ PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
 WITH_LINKS: Final = "with links (`links = true` in [[target]], or `swarmproof up --links`)"
 #: Begins the error of a fault that needed more load. `explore` then repeats the run with more.
-_ENDED_EARLY: Final = "the load ended, or the fault was healed,"
+ENDED_EARLY: Final = "the load ended, or the fault was healed,"
 
 T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
@@ -42,7 +42,7 @@ class NoEffect(Exception):
     """Raised by a fault that cannot be injected here. The text is recorded as the reason, and the run is UNKNOWN."""
 
 
-class _Unreached(NoEffect):
+class Unreached(NoEffect):
     """Raised by `follow` if the effect that was seen did not reach the server after all."""
 
 

@@ -37,7 +37,7 @@ class Victim(NamedTuple):
 
     @property
     def is_external(self) -> bool:
-        return systems._EXTERNAL in self.offers
+        return systems.RUNS_ELSEWHERE in self.offers
 
 
 class Wiring(NamedTuple):

@@ -10,7 +10,7 @@ from swarmproof.targets.base import Member, Target, member_named
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.runtime.errors import NoSuchTarget
 from swarmproof.targets.runtime.node import State
-from swarmproof.targets.stores.systems import _EXTERNAL, LEADER
+from swarmproof.targets.stores.systems import LEADER, RUNS_ELSEWHERE
 
 _NODE = re.compile(r"(?:node\s*|n)?(\d+)")
 _OF_A_CLUSTER = re.compile(
@@ -191,7 +191,7 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
 
 def _service(target: Target) -> Service:
     nodes = [member.name for member in target._selectable]
-    has_leader, is_external = LEADER in target.capabilities, _EXTERNAL in target.capabilities
+    has_leader, is_external = LEADER in target.capabilities, RUNS_ELSEWHERE in target.capabilities
     return Service(target.name, nodes, isinstance(target, ClusterTarget), has_leader, is_external=is_external)
 
 

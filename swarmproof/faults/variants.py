@@ -13,7 +13,7 @@ from typing import Protocol
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import Fault
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.stores.systems import SYSTEMS
 
 
@@ -64,7 +64,7 @@ def check_variant(spec: FaultSpec, targets: Sequence[_OfKind]) -> None:
             raise FaultMistake(f"{spec.what}: {why}")
 
 
-def use_of(spec: FaultSpec, targets: Sequence[_OfKind]) -> _FaultUse:
+def use_of(spec: FaultSpec, targets: Sequence[_OfKind]) -> FaultUse:
     """Describe the fault to the targets, which cannot import this package."""
     names, repeats = [one.name or one.kind for one in targets], spec.every_s is not None
-    return _FaultUse(spec.kind, spec.what, names, spec.source, dict(spec.options), spec.target, repeats)
+    return FaultUse(spec.kind, spec.what, names, spec.source, dict(spec.options), spec.target, repeats)

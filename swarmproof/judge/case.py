@@ -20,7 +20,7 @@ from swarmproof.judge.order.linearizability import Limits, Linearizability, chec
 from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.impact import RECOVERY_BOUND_S, Impact, _incidents_of, _unplanned, impacts_of
+from swarmproof.judge.outages.impact import RECOVERY_BOUND_S, Impact, impacts_of, incidents_of, unplanned
 from swarmproof.judge.outages.incidents import Incident
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, no_events, run_events
@@ -207,11 +207,11 @@ class Case:
     @cached_property
     def unplanned_outages(self) -> list[Incident]:
         """The outages and silences that are no part of `impacts`."""
-        return _unplanned(self._incidents, self.impacts, self.facts)
+        return unplanned(self._incidents, self.impacts, self.facts)
 
     @cached_property
     def _incidents(self) -> list[Incident]:
-        return _incidents_of(self.latency or LatencyStore(), self.facts)
+        return incidents_of(self.latency or LatencyStore(), self.facts)
 
     @cached_property
     def read_back(self) -> ReadBack:

@@ -18,7 +18,7 @@ from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
 from swarmproof.records.histories.history import is_write
 from swarmproof.records.histories.operations import OK, HistoryError
-from swarmproof.records.run.faults import FaultPeriod, _InjectedStatus
+from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
 from swarmproof.records.workloads import SPECS, installed
 
 #: `--initial` of keys that were absent at first, in histories whose recorder writes nothing for "absent".
@@ -60,7 +60,7 @@ class Asked:
     #: From each fault to its recovery deadline. None for a history file, whose faults are unknown.
     _fault_windows: Sequence[tuple[float, float]] | None = None
     #: The HTTP statuses that faults have injected.
-    _injected: Sequence[_InjectedStatus] = ()
+    _injected: Sequence[InjectedStatus] = ()
     #: Whether another tool recorded the history. The question is then about that history alone, not about the store.
     _is_foreign: bool = False
     #: A clause for each folder that the services share, but that the run has separated.

@@ -15,7 +15,7 @@ from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.histories.ledgers import LEDGER
-from swarmproof.records.run.faults import _InjectedStatus
+from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
 from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
@@ -48,22 +48,22 @@ _EDIT_COUNTS: Final = frozenset({"lost_edits", "came_back", "wrong_contents", "r
 def softened(check: Check, case: Case) -> Check:
     """Return a check of keys or of the run as far as the records support it."""
     if check.name in _OF_HISTORY:
-        for unchecked in _uncheckable_keys(case, KEYS):
+        for unchecked in uncheckable_keys(case, KEYS):
             check = _without_keys(check, unchecked)
         return with_damaged_history(
-            unproven(_unless_reply_was_replaced(check, case), case.unsalvaged_workers), case.damage
+            unproven(unless_reply_was_replaced(check, case), case.unsalvaged_workers), case.damage
         )
     if _affects(case.damage, _DEPENDS_ON.get(check.name.partition(" ")[0], _TIMELINE)):
-        return _undecided(check)
+        return without_verdict(check)
     if check.name == "protocol" and _affects(case.damage, _REPLIES):
-        return replace(check, reason=_partial(check)) if check.verdict == INVALID else _undecided(check)
+        return replace(check, reason=_partial(check)) if check.verdict == INVALID else without_verdict(check)
     return check
 
 
 def with_damaged_history(check: Check, damage: Collection[str]) -> Check:
     """Return the check of a workload as far as the records support it. `damage` names the damaged files."""
     if _affects(damage, _HISTORY):
-        return _undecided(check)
+        return without_verdict(check)
     if RECORDS_JSON in damage and "lost_writes" in check.evidence:  # nothing shows that the history is complete
         return replace(check, evidence={**check.evidence, "lost_at_least": True})
     return check
@@ -93,7 +93,7 @@ class _Uncheckable(NamedTuple):
         return f"{name_some(names, _KEYS_NAMED)} {self.why}"
 
 
-def _uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:
+def uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:
     """Those that an earlier run or another program wrote, and those that another workload of this run writes."""
     found = []
     if older := case._older_keys if workload == KEYS else case._older_objects.get(workload):
@@ -110,7 +110,7 @@ def _uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:
     return found
 
 
-def _without_objects(check: Check, of_others: Callable[[], Sequence[Check]], keys: _Uncheckable) -> Check:
+def without_objects(check: Check, of_others: Callable[[], Sequence[Check]], keys: _Uncheckable) -> Check:
     """A violation holds only if `of_others`, the checks of the workload's other objects, have it too."""
     if check.verdict != INVALID:
         return _unless_certain(check, keys)
@@ -146,19 +146,19 @@ def _unless_certain(check: Check, keys: _Uncheckable) -> Check:
 
 
 def _excused(check: Check, keys: _Uncheckable, names: Sequence[str]) -> Check:
-    check = _undecided(check)
+    check = without_verdict(check)
     del check.evidence["incomplete_records"]
     return replace(check, reason=keys.reason(names), evidence=check.evidence | {keys.field: len(names)})
 
 
-def _unless_reply_was_replaced(check: Check, case: Case) -> Check:
+def unless_reply_was_replaced(check: Check, case: Case) -> Check:
     """A store's client may take an injected status for a refusal, and fail or repeat a write that was applied.
 
     Its retries are not recorded, so only an unknown operation for each replaced reply shows that it did not.
     """
     if check.verdict != INVALID or case.latency is None:
         return check
-    for one in _InjectedStatus.all_of(case.faults):
+    for one in InjectedStatus.all_of(case.faults):
         end_s = None if one.to_ns is None else one.to_ns // NS_PER_S + 2
         _, failed, unknown, _ = case.latency.outcomes(None, one.from_ns // NS_PER_S, end_s)
         if one.replaced and (failed or unknown < one.replaced):
@@ -166,7 +166,7 @@ def _unless_reply_was_replaced(check: Check, case: Case) -> Check:
                 f"{check.reason} - but the store's client may have taken a reply of replace={one.status} for a "
                 "refusal; keep that status out of `refusals`, and select only writes, as with method=PUT"
             )
-            undecided = _undecided(check)
+            undecided = without_verdict(check)
             del undecided.evidence["incomplete_records"]
             return replace(undecided, reason=reason)
     return check
@@ -180,7 +180,7 @@ def _partial(check: Check) -> str:
     return f"in the records that are left: {check.reason}"
 
 
-def _undecided(check: Check) -> Check:
+def without_verdict(check: Check) -> Check:
     """Return the check without its verdict, and without anything that presents a violation as proven."""
     if check.verdict == NOT_APPLICABLE:
         return check

@@ -37,10 +37,10 @@ class _Batch(NamedTuple):
         return zip(*self.columns, strict=True)
 
     def events(self) -> Iterator[Event]:
-        return _EventStream(self.rows()).events
+        return EventStream(self.rows()).events
 
 
-class _EventStream(Iterator[Event]):
+class EventStream(Iterator[Event]):
     """Events that are made on demand. A consumer that only unpacks them is faster with `rows`, the plain tuples."""
 
     def __init__(self, rows: Iterator[tuple[Any, ...]]) -> None:
@@ -133,7 +133,7 @@ def _gathered(batches: Iterable[_Batch]) -> RunEvents:
 
     stream = chain.from_iterable(map(to_pack, batches))
     first = next(stream, None)
-    packed = None if first is None else resolve_name(packers[chosen])(_EventStream(chain([first], stream)))
+    packed = None if first is None else resolve_name(packers[chosen])(EventStream(chain([first], stream)))
     is_ok, changes, reads, in_ledger = np.frombuffer(flags, np.bool_).reshape(-1, 4).T.copy()
     activity = Activity(np.asarray(call), np.asarray(ret), is_ok, changes, reads)
     return RunEvents(activity, packed, others, chosen, in_ledger)
@@ -147,10 +147,10 @@ def _flags(model: str, event: Event) -> bytes:
 def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple[RecordedEvent, Event]]:
     """Each event as it was recorded, and as `run_events` takes it."""
     recorded, copies = tee(read_events(run))
-    return zip(recorded, (event for _, event in _with_models(copies, errors_ns)), strict=True)
+    return zip(recorded, (event for _, event in with_models(copies, errors_ns)), strict=True)
 
 
-def _with_models(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[tuple[str, Event]]:
+def with_models(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[tuple[str, Event]]:
     return chain.from_iterable(zip(one.models, one.events(), strict=True) for one in _batches(events, errors_ns))
 
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, _exit_code
+from swarmproof.core.exit_codes import EXIT_HARNESS, exit_code
 from swarmproof.core.listing import name_some
 from swarmproof.records.run.observations import Observation
 
@@ -24,7 +24,7 @@ NOT_CLAIMED = "not claimed"
 
 EXIT_HARNESS_FAILED = EXIT_HARNESS  # its name in release 0.1.0
 
-_SEVERITY = {NOT_APPLICABLE: 0, MISSED: 0, NOT_CLAIMED: 0, VALID: 1, UNKNOWN: 2, INVALID: 3}
+SEVERITY = {NOT_APPLICABLE: 0, MISSED: 0, NOT_CLAIMED: 0, VALID: 1, UNKNOWN: 2, INVALID: 3}
 _WORST_FIRST = (INVALID, UNKNOWN, MISSED, NOT_CLAIMED, VALID, NOT_APPLICABLE)
 
 
@@ -35,7 +35,7 @@ _WHATEVER_IS_CLAIMED = ("protocol", "faults", "thresholds")
 _CLAIMED = {"no lost writes": "no acknowledged write is lost"}
 _STRONGER = {"linearizability": "linearizable", "sequential": "sequential"}
 
-_NOTHING_CLAIMED = "nothing was claimed (no ledger, invariant or threshold)"
+NOTHING_CLAIMED = "nothing was claimed (no ledger, invariant or threshold)"
 NO_WRITE_CHECKED = "no user write was checked"
 
 
@@ -95,7 +95,7 @@ class Claimed:
 
 
 @dataclass(frozen=True, slots=True)
-class _Ruling:
+class Ruling:
     """An observation with its effect: "invalid", "unknown", "noted" or "explained". See `judge.observations.accounting`."""
 
     kind: str
@@ -123,7 +123,7 @@ class _Ruling:
         return asdict(self) | {"sentence": self.sentence}
 
     @classmethod
-    def from_json(cls, values: dict[str, Any]) -> "_Ruling":
+    def from_json(cls, values: dict[str, Any]) -> "Ruling":
         """Errors: KeyError, TypeError or ValueError for what `to_json` did not write."""
         kind, subject, text, effect, why = (
             str(values[one]) for one in ("kind", "subject", "text", "effect", "explained_by")
@@ -159,7 +159,7 @@ class Check:
     not_checked: tuple[str, ...] = ()
     #: Abnormal things that the check noticed. The judge turns them into `rulings`, which can worsen the verdict.
     observations: tuple[Observation, ...] = ()
-    rulings: tuple[_Ruling, ...] = ()
+    rulings: tuple[Ruling, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Return its entry in verdict.json."""
@@ -190,14 +190,14 @@ class Check:
     def from_result(cls, result: dict[str, Any]) -> "Check":
         """Errors: KeyError, TypeError or ValueError for what `to_result` did not write."""
         name, verdict, reason, brief = (str(result[one]) for one in ("name", "verdict", "reason", "brief"))
-        if verdict not in _SEVERITY:
+        if verdict not in SEVERITY:
             raise ValueError(f"there is no verdict {verdict}")
         not_checked = tuple(map(str, result["not_checked"]))
-        rulings = tuple(map(_Ruling.from_json, result.get("observations", ())))
+        rulings = tuple(map(Ruling.from_json, result.get("observations", ())))
         return cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings)
 
 
-def _distinct_names(results: Sequence[tuple[str, str]]) -> list[str]:
+def distinct_names(results: Sequence[tuple[str, str]]) -> list[str]:
     """Return a unique name for each (name, verdict). Of equal names the worst keeps it, and the next is `name (2)`.
 
     Several workloads can each have a check such as `durability`, and a lookup by name must not find only the good one.
@@ -247,8 +247,8 @@ class Verdict:
     @property
     def verdict(self) -> str:
         """The worst of the checks; without any that counts there was no data, which is ``unknown``."""
-        counting = [check.verdict for check in self.checks if _SEVERITY[check.verdict]]
-        return max(counting, key=_SEVERITY.__getitem__, default=UNKNOWN)
+        counting = [check.verdict for check in self.checks if SEVERITY[check.verdict]]
+        return max(counting, key=SEVERITY.__getitem__, default=UNKNOWN)
 
     @property
     def missed_threshold(self) -> bool:
@@ -260,7 +260,7 @@ class Verdict:
 
         A proven violation outranks a harness error.
         """
-        return _exit_code(
+        return exit_code(
             self.verdict, missed_threshold=self.missed_threshold, harness_failed=bool(self.harness_problems)
         )
 
@@ -297,7 +297,7 @@ class Verdict:
 
     def check(self, name: str) -> Check:
         """The check of that name; the worst, if several have it. Errors: KeyError."""
-        names = _distinct_names([(check.name, check.verdict) for check in self.checks])
+        names = distinct_names([(check.name, check.verdict) for check in self.checks])
         return dict(zip(names, self.checks, strict=True))[name]
 
     @property
@@ -325,9 +325,9 @@ class Verdict:
         has_claims = bool(self.claimed or names & {"invariant", "thresholds"})
         if noted:
             more = f", with {plural(len(noted) - 1, 'more observation')}" if noted[1:] else ""
-            return [f"but {noted[0]}{more}{'' if has_claims else f', and {_NOTHING_CLAIMED}'}", *reasons]
+            return [f"but {noted[0]}{more}{'' if has_claims else f', and {NOTHING_CLAIMED}'}", *reasons]
         first, separator, rest = reasons[0].partition("; ")
-        return reasons if has_claims else [f"{first}, but {_NOTHING_CLAIMED}{separator}{rest}", *reasons[1:]]
+        return reasons if has_claims else [f"{first}, but {NOTHING_CLAIMED}{separator}{rest}", *reasons[1:]]
 
     def _valid(self, names: Collection[str]) -> list[str]:
         return [check.reason for check in self.checks if check.name in names and check.verdict == VALID]

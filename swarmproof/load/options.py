@@ -273,19 +273,19 @@ OPTIONS |= {
     },
 }
 
-_offered: dict[str, dict[str, Any]] = {}
+offered: dict[str, dict[str, Any]] = {}
 #: The modules that have offered each option.
-_offered_by: dict[str, set[str]] = {}
+offered_by: dict[str, set[str]] = {}
 
 #: Options that have an effect only together with another one.
-_NEEDS: Final = {
+NEEDS: Final = {
     **dict.fromkeys(("rate_counts", "arrivals", "arrivals_seed", "max_lateness"), "rate"),
     "breaker_reset": "breaker",
 }
 #: Options that only the default workload of a store reads.
 _OF_KEYS_WORKLOAD: Final = ("mix", "stale_reads")
 #: Options that the base classes of all users read, whichever module has offered them.
-_OF_ALL_USERS: Final = ("depth", "engine", "timeout", "connect_deadline")
+OF_ALL_USERS: Final = ("depth", "engine", "timeout", "connect_deadline")
 _SCHEMES_WITHOUT_TLS: Final = ("ws", "tcp", "kv", "grpc")
 _USERS_PACKAGE: Final = "swarmproof.users."
 
@@ -299,7 +299,7 @@ def store_options() -> dict[str, StoreOption]:
     return found
 
 
-def _option_conflict(scheme: str) -> str:
+def option_conflict(scheme: str) -> str:
     """A message if the system with this URL scheme has an option that is defined differently elsewhere; or ""."""
     for kind, system in SYSTEMS.usable().items():
         if any(one.name == scheme for one in system.schemes):
@@ -328,20 +328,20 @@ def offer(*names: str) -> None:
     """Make these options (of OPTIONS or of a system) part of the command line and the web form."""
     module = sys._getframe(1).f_globals.get("__name__", "")
     for name in names:
-        _offered[name] = _settings(name)
-        _offered_by.setdefault(name, set()).add(module)
+        offered[name] = _settings(name)
+        offered_by.setdefault(name, set()).add(module)
 
 
-def _without_effect(environment: Any) -> Iterator[str]:
+def without_effect(environment: Any) -> Iterator[str]:
     """Yield one sentence for each option that differs from its default, and that no user of this test would read."""
     parsed, users = environment.parsed_options, environment.user_classes
-    defaults = {name: _offered[name]["default"] for name in _offered_by}
+    defaults = {name: offered[name]["default"] for name in offered_by}
     given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
     of_shape = ["rate"] if getattr(environment, "shape_class", None) else []  # as `RateShape` does, it may set one
     for name in given:
         flag = f"--{name.replace('_', '-')}"
-        if name in _NEEDS and _NEEDS[name] not in (*given, *of_shape):
-            yield f"{flag} has no effect without --{_NEEDS[name]}"
+        if name in NEEDS and NEEDS[name] not in (*given, *of_shape):
+            yield f"{flag} has no effect without --{NEEDS[name]}"
         elif name in _OF_KEYS_WORKLOAD and "workload" in given and all(map(_is_built_in, users)):
             yield f"{flag} has no effect on the workload {own_option(parsed, 'workload')}; leave it out"
         elif not any(_may_read(user, name) for user in users):
@@ -364,8 +364,8 @@ def _is_built_in(user: type) -> bool:
 
 def _may_read(user: type, name: str) -> bool:
     """Whether a user class may read an option. A built-in one reads those that the modules of its bases offer."""
-    modules = _offered_by[name]
-    if name in _OF_ALL_USERS or not all(one.startswith(_USERS_PACKAGE) for one in modules) or not _is_built_in(user):
+    modules = offered_by[name]
+    if name in OF_ALL_USERS or not all(one.startswith(_USERS_PACKAGE) for one in modules) or not _is_built_in(user):
         return True
     bases = {base.__module__ for base in user.__mro__}
     # A module without a user class, such as that of a client, serves the users of its package.
@@ -387,7 +387,7 @@ def _scheme(user: Any, environment: Any) -> str:
 
 def offer_host(name: str, default: str, what: str) -> None:
     """Offer `--NAME-host`, for scenarios with more than one target."""
-    _offered[f"{name}_host"] = {"default": default, "help": f"address of the {what} (this scenario ignores --host)"}
+    offered[f"{name}_host"] = {"default": default, "help": f"address of the {what} (this scenario ignores --host)"}
 
 
 def value(parsed_options: Any, name: str) -> Any:
@@ -425,7 +425,7 @@ def payload_bytes(parsed_options: Any, most: int = MAX_PAYLOAD_BYTES, why: str =
 @add_own_options
 def _register(parser: Any, **_: Any) -> None:
     # Straight to the parser: Locust's web form does not show the options of an argument group.
-    for name, settings in _offered.items():
+    for name, settings in offered.items():
         kind = {} if settings.get("type") is None else {"metavar": "N" if isinstance(settings["default"], int) else "S"}
         parser.add_argument(
             f"--{name.replace('_', '-')}",

@@ -59,7 +59,7 @@ def is_own(action: Any) -> bool:
     return hasattr(action, "is_swarmproofs")
 
 
-def _is_own_name(options: Any, attribute: str) -> bool:
+def is_own_name(options: Any, attribute: str) -> bool:
     """Whether this attribute of the parsed options is neither Locust's nor the locustfile's."""
     return attribute not in getattr(options, _TAKEN, ())
 

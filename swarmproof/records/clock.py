@@ -16,7 +16,7 @@ Reading = list[int]
 #: A message that seems to have taken longer shows a clock that is ahead.
 _PLAUSIBLE_TRANSIT_NS = 1_000_000_000
 
-_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 # A container may have a monotonic clock of its own (time_namespaces(7)).
 _TIME_NAMESPACE = Path("/proc/self/ns/time")
 
@@ -51,7 +51,7 @@ def shift_ns(theirs: Reading, ours: Reading) -> int:
 def clock_name() -> str:
     """The same in two processes whose monotonic clocks are the same."""
     try:
-        name = _BOOT_ID.read_text(encoding="ascii").strip()
+        name = BOOT_ID.read_text(encoding="ascii").strip()
         namespace = os.readlink(_TIME_NAMESPACE) if os.path.lexists(_TIME_NAMESPACE) else ""
     except OSError:
         return socket.gethostname()

@@ -136,7 +136,7 @@ def _without_checksum(facts: Any) -> Any:
     return {key: value for key, value in facts.items() if key != _CHECKSUM} if isinstance(facts, dict) else facts
 
 
-def _unedited_run_json(run: RunDirectory) -> dict[str, Any] | None:
+def unedited_run_json(run: RunDirectory) -> dict[str, Any] | None:
     """Return run.json as it is stored; None unless it can be read and has the right checksum."""
     with contextlib.suppress(OSError, ValueError, RecursionError):
         facts = json.loads(run.file(RUN_JSON).read_text(encoding="utf-8"))

@@ -50,7 +50,7 @@ def render_junit(contents: Contents) -> str:
     return _render_suite(contents.scenario, limits, _reasons(contents), _seconds(contents))
 
 
-def _render_single_case(name: str, verdict: str, reason: str) -> str:
+def render_single_case(name: str, verdict: str, reason: str) -> str:
     """Return JUnit XML with one test case, for a result that is not that of one run."""
     return _render_suite(name, [{"name": "verdict", "verdict": verdict, "reason": reason}], "", 0.0)
 

@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from swarmproof.core.exit_codes import EXIT_VALID, _worst
+from swarmproof.core.exit_codes import EXIT_VALID, worst
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
 
 # Not a key of run.json, whose texts are redacted.
@@ -31,10 +31,10 @@ def requested_junit_file(run: RunDirectory) -> Path | None:
 
 def mark_unfinished(path: Path) -> None:
     """Replace an earlier result at `path` with an error, which remains if the run is killed."""
-    from swarmproof.report.junit import _render_single_case
+    from swarmproof.report.junit import render_single_case
 
     with contextlib.suppress(OSError):  # the conclusion reports it
-        write_atomically(path, _render_single_case("run", "unknown", "the run did not finish"))
+        write_atomically(path, render_single_case("run", "unknown", "the run did not finish"))
 
 
 class WorstTest:
@@ -46,7 +46,7 @@ class WorstTest:
 
     def add(self, run: RunDirectory, exit_code: int) -> None:
         """Count a test that has been concluded."""
-        if _worst(self.exit_code, exit_code) == exit_code:
+        if worst(self.exit_code, exit_code) == exit_code:
             self.exit_code, self.run = exit_code, run
         elif self.run is not None and (path := requested_junit_file(run)):
             try:

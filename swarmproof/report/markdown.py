@@ -16,7 +16,7 @@ from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.console import report_lines
 from swarmproof.report.text.terminal import printable
-from swarmproof.report.topics.ledgers import _EDIT_COLUMNS, LEDGER_COLUMNS, _edit_rows, ledger_rows
+from swarmproof.report.topics.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, finding_lines, races_of
 from swarmproof.report.topics.table import COLUMNS, cells
@@ -44,7 +44,7 @@ def run_markdown(contents: Contents) -> str:
         table(*metric_table(metrics)),
         left_out(contents.latency.metrics, metrics),
         table(LEDGER_COLUMNS, ledger_rows(contents.verdict)),
-        table(_EDIT_COLUMNS, _edit_rows(contents.verdict)),
+        table(EDIT_COLUMNS, edit_rows(contents.verdict)),
         fenced(below),
         *_races(races_of(contents.verdict)),
     ]

@@ -21,7 +21,7 @@ from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
-from swarmproof.report.text.lines import _race_lines, because_lines, check_lines, closing_lines, explanation_lines
+from swarmproof.report.text.lines import because_lines, check_lines, closing_lines, explanation_lines, race_lines
 from swarmproof.report.text.printer import Printer
 
 EXPORT_NAME = "history.jsonl"
@@ -117,7 +117,7 @@ def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = (
         printer.say(f"detected as {verdict.taken_for}")
     for _, text in check_lines(found, label=False):
         printer.say(text)
-    for _, text in [*explanation_lines(found), *because_lines(verdict.counterexample), *_race_lines(found)]:
+    for _, text in [*explanation_lines(found), *because_lines(verdict.counterexample), *race_lines(found)]:
         printer.evidence(text)
     for problem in verdict.harness_problems:
         printer.error(problem)

@@ -7,12 +7,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, _exit_code
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, exit_code
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.run.load_info import LocustExit
 from swarmproof.report.json_values import objects, texts
 from swarmproof.report.numbers import count
-from swarmproof.report.topics.ledgers import _left_behind, follower_losses
+from swarmproof.report.topics.ledgers import follower_losses, undeleted_objects
 
 #: By exit code: the headline, and the verdict whose colour it has.
 _HEADLINES: Final[dict[int | None, tuple[str, str]]] = {
@@ -68,7 +68,7 @@ class Result:
         """Why plain `locust` exits with another code than `exit_code`; "" if it does not."""
         if self.locust is None or self.exit_code is None:
             return ""
-        code = _process_exit_code(self.exit_code, self.locust)
+        code = process_exit_code(self.exit_code, self.locust)
         return "" if code == self.exit_code else f"Locust exits with {code}: {self.locust.reason}"
 
     @property
@@ -96,16 +96,16 @@ def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = (), locust: 
     missed = [str(one.get("reason", "")) for one in objects(verdict.get("checks")) if one.get("verdict") == "missed"]
     word, code = str(verdict.get("verdict")), None
     if harness or word in (VALID, INVALID, UNKNOWN):
-        code = _exit_code(word, missed_threshold=bool(missed), harness_failed=bool(harness))
+        code = exit_code(word, missed_threshold=bool(missed), harness_failed=bool(harness))
     reason = str(verdict.get("summary") or "")
     if code in (EXIT_HARNESS, EXIT_THRESHOLD):
         reason = (harness or missed)[0]
     observations = tuple(objects(verdict.get("observations")))
-    not_checked, left_behind = texts(verdict.get("not_checked")), tuple(_left_behind(verdict))
+    not_checked, left_behind = texts(verdict.get("not_checked")), tuple(undeleted_objects(verdict))
     return Result(code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind)
 
 
-def _process_exit_code(exit_code: int, locust: LocustExit) -> int:
+def process_exit_code(exit_code: int, locust: LocustExit) -> int:
     """The exit code of plain `locust`, from that of the result and its own. It is 0 only if both are."""
     return (locust.code or exit_code) if locust.has_priority else (exit_code or locust.code)
 

@@ -30,7 +30,7 @@ def build_targets(tables: Sequence[TargetTable], context: Context, isolated: Col
     if context.link_control is not None:
         context = context._replace(seen_by=ServiceLinks(context.link_control, routes_of(tables)).seen_by)
     on_loopback = context._replace(hub=None)
-    targets = [_build(table, context if (table.name or table.kind) in isolated else on_loopback) for table in tables]
+    targets = [build(table, context if (table.name or table.kind) in isolated else on_loopback) for table in tables]
     return [one for target in targets for one in (target, *target.companions)]
 
 
@@ -57,7 +57,7 @@ def table_for(word: str) -> TargetTable:
         raise PlanError(": ".join([repr(word), *map(str, first["loc"]), first["msg"]])) from None
 
 
-def _build(table: TargetTable, context: Context) -> Target:
+def build(table: TargetTable, context: Context) -> Target:
     if table.disk_names is not None:
         refuse_without_disks(table.name or table.kind)
         context = context._replace(disk=table.disk_names)

@@ -10,7 +10,7 @@ from swarmproof.running.plan.schema import Plan
 from swarmproof.running.resolved import ResolvedPlan
 
 
-def _print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
+def print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
     has_shape = resolved.plan.load.run_time is None and bool(resolved.shapes)
     print_schedule(resolved.plan, resolved.schedule, printer, resolved.network, has_shape=has_shape)
 

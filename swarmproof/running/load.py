@@ -10,7 +10,7 @@ from swarmproof.protocols.host_forms import with_scheme
 from swarmproof.records.run.traffic import is_loopback_host
 from swarmproof.running.launcher.locust_process import Load
 from swarmproof.running.launcher.scenarios import is_built_in
-from swarmproof.running.load_hosts import _refuse_unrouted_host, environment_for, hosts_for, hosts_for_own
+from swarmproof.running.load_hosts import environment_for, hosts_for, hosts_for_own, refuse_unrouted_host
 from swarmproof.running.plan.outside import addresses_in
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.request import RunRequest
@@ -62,7 +62,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
 def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str, str]:
     """Locust's address options, such as `host`, and their values. Raises TargetError."""
     load, scenario = resolved.plan.load, resolved.scenario
-    _refuse_unrouted_host(load.host, load.env, targets)
+    refuse_unrouted_host(load.host, load.env, targets)
     graph = resolved.services.graph
     if not graph.references(load.host or "", ("load", "host")):
         _check_literal_host(load.host, targets)

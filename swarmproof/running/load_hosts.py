@@ -13,7 +13,7 @@ from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.references import expand
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.stores.systems import _EXTERNAL, SYSTEMS
+from swarmproof.targets.stores.systems import RUNS_ELSEWHERE, SYSTEMS
 
 
 def _kinds_by_scenario() -> tuple[dict[str, tuple[str, ...]], dict[str, dict[str, tuple[str, ...]]]]:
@@ -82,9 +82,9 @@ def hosts_for_own(
         raise
 
 
-def _refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
+def refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
     """Raise TargetError if the plan's `host`, as written, has no reference and no port that leads to the run."""
-    started = [target for target in targets if _EXTERNAL not in target.capabilities]
+    started = [target for target in targets if RUNS_ELSEWHERE not in target.capabilities]
     if not host or not started or not all(target._is_only_routed for target in started):
         return
     routed = {address.rpartition(":")[2] for target in targets for address in target._routed_addresses()}
@@ -136,7 +136,7 @@ def _hosts_of_each(
 
 def _with_address(targets: Sequence[Target]) -> list[Target]:
     """A command without a port, such as a setup step, is not a host. Nor is somebody else's service, unless named."""
-    return [target for target in targets if target.address and _EXTERNAL not in target.capabilities]
+    return [target for target in targets if target.address and RUNS_ELSEWHERE not in target.capabilities]
 
 
 def _first(kinds: Sequence[str], targets: Sequence[Target]) -> Target | None:

@@ -23,7 +23,7 @@ from swarmproof.running.plan.schema import Plan
 from swarmproof.running.plan.services import Services
 from swarmproof.running.plan.warnings import warnings
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.runtime.sockets.ports import _claim, free_ports
+from swarmproof.targets.runtime.sockets.ports import claim, free_ports
 from swarmproof.targets.tables import TargetTable
 
 DEFAULT_WEB_PORT: Final = 8089
@@ -89,7 +89,7 @@ class ResolvedPlan:
     @cached_property
     def web_port(self) -> int:
         """The port of the web UI: the requested one, else Locust's default if it is free, else any free port."""
-        return self.launch.web_port or (DEFAULT_WEB_PORT if _claim(DEFAULT_WEB_PORT) else free_ports(1)[0])
+        return self.launch.web_port or (DEFAULT_WEB_PORT if claim(DEFAULT_WEB_PORT) else free_ports(1)[0])
 
     @cached_property
     def locustfiles(self) -> Sequence[Path]:

@@ -12,7 +12,7 @@ from swarmproof.faults.kinds.deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer, targets_table
-from swarmproof.running.dry_run import _print_plan
+from swarmproof.running.dry_run import print_plan
 from swarmproof.running.load import choose_hosts
 from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.performance_report import print_performance_report
@@ -47,7 +47,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     resolved = _resolve(request, printer)  # services, faults, network and locustfile
     pod_workers = _pod_workers(resolved, printer)
     if request.dry_run:
-        _print_plan(resolved, printer)
+        print_plan(resolved, printer)
         if pod_workers:
             printer.result(pod_workers.describe())
         return 0, None

@@ -61,7 +61,7 @@ def facts_at_start(
         schedule=[PlannedFault(id=fault.id, due_s=fault.due_s, fault=fault.spec.describe()) for fault in schedule],
         claims=plan.claims,
         claims_stated=plan.stated_claims is not None,
-        limits=_limits(schedule, targets),
+        limits=limits(schedule, targets),
         thresholds=plan.thresholds,
         tolerate=plan.tolerate,
         evidence=EvidenceBounds.from_json(plan.evidence),
@@ -110,7 +110,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
     ]
 
 
-def _targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -> list[TargetInfo]:
+def targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -> list[TargetInfo]:
     """Return the descriptions from the start, with the addresses that have since led to other pods too."""
     return [one | _shared(target) for one, target in zip(described, targets, strict=True)]
 
@@ -124,7 +124,7 @@ def _published(target: Target) -> TargetInfo:
     return TargetInfo(published=addresses) if addresses else TargetInfo()
 
 
-def _limits(schedule: Sequence[ScheduledFault], targets: Sequence[Target]) -> list[str]:
+def limits(schedule: Sequence[ScheduledFault], targets: Sequence[Target]) -> list[str]:
     """Describe what this run cannot check. The power fault's limits matter only for the user's own programs."""
     limits = [limit for target in targets for limit in target.limits()]
     programs = [one for one in targets if isinstance(one, OwnCluster) or not isinstance(one, ClusterTarget)]

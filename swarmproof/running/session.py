@@ -36,7 +36,7 @@ from swarmproof.running.reads.read_back import print_cleanup, print_preflight
 from swarmproof.running.reads.read_phase import ReadPhase
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.request import HarnessFailed, LoadRefused, RunRequest
-from swarmproof.running.run_facts import _limits, _targets_at_end, facts_at_start, origin_of
+from swarmproof.running.run_facts import facts_at_start, limits, origin_of, targets_at_end
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.watch.leadership import LeadershipLog
 from swarmproof.running.watch.traffic_watch import watch_if_needed
@@ -228,8 +228,8 @@ class Session:
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
-            targets=_targets_at_end(self._targets_at_start, self._supervisor.targets),
-            limits=[*_limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
+            targets=targets_at_end(self._targets_at_start, self._supervisor.targets),
+            limits=[*limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
             unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],
             actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],

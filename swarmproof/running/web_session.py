@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Any, Final
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, _worst
+from swarmproof.core.exit_codes import EXIT_HARNESS, worst
 from swarmproof.faults.scheduling.schedule import build_schedule
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
@@ -69,7 +69,7 @@ class WebSession(Session):
         elif self._problems:  # errors after the last test's verdict
             for problem in self._problems:
                 self._printer.error(problem)
-            return _worst(self._worst.exit_code, EXIT_HARNESS)
+            return worst(self._worst.exit_code, EXIT_HARNESS)
         return self._worst.exit_code
 
     def print_performance_report(self) -> None:

@@ -51,7 +51,7 @@ class MemberRow(NamedTuple):
     term: int | None = None
 
 
-class _HealthCheck(NamedTuple):
+class HealthCheck(NamedTuple):
     """The latest result of a health check that somebody else runs regularly, such as the container engine."""
 
     #: Differs for each run of the check.
@@ -63,7 +63,7 @@ class _HealthCheck(NamedTuple):
     is_unhealthy: bool
 
 
-class _FaultUse(NamedTuple):
+class FaultUse(NamedTuple):
     """A fault, for a target that must permit it."""
 
     kind: str
@@ -139,7 +139,7 @@ class Member(ABC):
         """Whether `_last_health_check` has results."""
         return False
 
-    def _last_health_check(self) -> _HealthCheck | None:
+    def _last_health_check(self) -> HealthCheck | None:
         """Look it up without sending anything to the member. None if there is none, or the member is not running."""
         return None
 
@@ -279,7 +279,7 @@ class Target(ABC):
         """
         return None
 
-    def _permit(self, fault: _FaultUse) -> None:  # noqa: B027  optional
+    def _permit(self, fault: FaultUse) -> None:  # noqa: B027  optional
         """Called on every target before each injection. Errors: TargetError if the fault must not be injected."""
 
     def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:

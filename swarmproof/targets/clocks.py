@@ -117,7 +117,7 @@ def why_out_of_reach(kind: str, program: str = "") -> str:
     return ""
 
 
-def _why_unaffected(pid: int, name: str) -> str:
+def why_unaffected(pid: int, name: str) -> str:
     """Why a running process keeps the machine's time; "" if it does not, or has exited."""
     with contextlib.suppress(OSError):
         maps = Path(f"/proc/{pid}/maps").read_bytes()

@@ -17,7 +17,7 @@ def split_words(command: str | Sequence[str]) -> list[str]:
 def split_commands(value: object) -> list[list[str]]:
     """One command or a list of them, as the words of each. Errors: ValueError."""
     commands = value if isinstance(value, list) and not _is_one_command(value) else [value]
-    return [_words(command) for command in commands]
+    return [words(command) for command in commands]
 
 
 def _is_one_command(items: list[object]) -> bool:
@@ -30,7 +30,7 @@ def _is_one_command(items: list[object]) -> bool:
     return True
 
 
-def _check_program(words: Sequence[str]) -> None:
+def check_program(words: Sequence[str]) -> None:
     """Errors: ValueError if the command begins with something that only a shell understands."""
     program = words[0] if words else ""
     if program == "cd":
@@ -41,13 +41,13 @@ def _check_program(words: Sequence[str]) -> None:
         raise ValueError(f"`{program}` needs a shell; use sh -c '...'")
 
 
-def _words(command: object) -> list[str]:
+def words(command: object) -> list[str]:
     if not isinstance(command, str | list) or not all(isinstance(word, str) for word in command):
         raise ValueError("a command is a string, or a list of strings")
     words = split_words(command)
     if not words:
         raise ValueError("the command is empty")
-    _check_program(words)
+    check_program(words)
     if isinstance(command, str) and (operators := _SHELL_OPERATORS.intersection(words, command.split())):
         raise ValueError(f"{min(operators)} needs a shell; use sh -c '...', or a list of commands")
     return words

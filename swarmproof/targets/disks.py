@@ -162,7 +162,7 @@ def check_disk(member: "Member") -> None:
         raise TargetNotStarted(f"cannot start {member.name}: {_failure(member)}")
 
 
-def _is_disk_failure(member: "Member") -> bool:
+def is_disk_failure(member: "Member") -> bool:
     """Whether the member's exit was reported as a failure of its simulated disk."""
     return member.disk is not None and member.disk in _reported
 

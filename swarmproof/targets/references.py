@@ -11,7 +11,7 @@ _COMMON_FIELDS: Final = ("url", "host", "port", "user", "database", "nodes")
 #: Except with these names, as in the f-string of an inline script. `{env.NAME}` is replaced when the plan is parsed.
 _VARIABLES: Final = ("self", "args", "env")
 #: If a target lacks one of these, the plan asks for an address that does not exist. Other unknown fields stay text.
-_ADDRESS_FIELDS: Final = ("url", "host", "port", "nodes")
+ADDRESS_FIELDS: Final = ("url", "host", "port", "nodes")
 #: In the pattern of `{NAME.nodes:PATTERN}`, these are each node's.
 _NODE_KEYS: Final = ("n", "name", "host", "port")
 _BRACES: Final = re.compile(
@@ -74,7 +74,7 @@ def broken_pattern(text: str, names: Collection[str]) -> re.Match[str] | None:
 
 def references_in(text: str, names: Collection[str]) -> list[Reference]:
     """`names`: those of the plan's targets. References to unknown targets and fields are included."""
-    return [reference for key in keys_in(text) if (reference := _reference(key, names))]
+    return [reference for key in keys_in(text) if (reference := parse_reference(key, names))]
 
 
 def inner_ports_in(text: str) -> list[Reference]:
@@ -93,7 +93,7 @@ def expand(
             known = (target.references() for target in targets.values())
             return next((quote(fields[key]) for fields in known if key in fields), found[0])
         if key := found["escaped"]:
-            return f"{{{key}}}" if key in values or _reference(key, targets) else found[0]
+            return f"{{{key}}}" if key in values or parse_reference(key, targets) else found[0]
         key = found["key"] or found["list"] or ""
         if key in values:
             return quote(values[key])
@@ -102,7 +102,7 @@ def expand(
             groups = (targets[group].references() for group in targets if name.removeprefix(group).isdecimal())
             return next((quote(fields[key]) for fields in groups if key in fields), found[0])
         if (value := targets[name].references().get(field)) is None:
-            if field not in _ADDRESS_FIELDS:
+            if field not in ADDRESS_FIELDS:
                 return found[0]
             raise TargetError(f"cannot resolve {found[0]}: {name} has no {field}")
         if pattern := found["pattern"]:
@@ -121,7 +121,7 @@ def _nodes(name: str, target: Referable, addresses: str) -> Iterator[dict[str, s
         yield {"n": str(number), "name": names.get(number, f"{name}{number}"), "host": host, "port": port}
 
 
-def _reference(key: str, names: Collection[str]) -> Reference | None:
+def parse_reference(key: str, names: Collection[str]) -> Reference | None:
     name, _, field = key.rpartition(".")
     looks_like_one = name and field in _COMMON_FIELDS and "." not in name and name not in _VARIABLES
     return Reference(name, field) if name in names or looks_like_one else None

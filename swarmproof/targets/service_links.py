@@ -12,7 +12,7 @@ from swarmproof.targets.references import Referable
 _PORT: Final = re.compile(r"(?:^|(?<=[:=,]))\d+(?![\w.@])")
 
 
-class _Rerouted:
+class Rerouted:
     """A target whose references have other ports."""
 
     def __init__(self, target: Target, ports: Mapping[int, int]) -> None:
@@ -40,7 +40,7 @@ class ServiceLinks:
         seen = dict(targets)
         for name, target in targets.items():
             if isinstance(target, Target) and (ports := self._ports(source, target)):
-                seen[name] = _Rerouted(target, ports)
+                seen[name] = Rerouted(target, ports)
         return seen
 
     def _ports(self, source: str, target: Target) -> dict[int, int]:

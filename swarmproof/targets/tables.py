@@ -19,7 +19,7 @@ from pydantic_core import PydanticKnownError
 
 from swarmproof.core.registry import PluginError, load_class
 from swarmproof.records.periods import parse_duration_s
-from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
@@ -36,14 +36,14 @@ Port = Annotated[int, Field(ge=1, le=65535)]
 PathText = Annotated[str, AfterValidator(with_home)]
 
 
-def _environment(variables: dict[str, str]) -> dict[str, str]:
+def environment(variables: dict[str, str]) -> dict[str, str]:
     for name, value in variables.items():
         if not name or "=" in name or "\0" in name + value:
             raise ValueError(f"{name!r} cannot be set: a variable needs a name without `=`, and no NUL character")
     return variables
 
 
-Environment = Annotated[dict[str, PathText], AfterValidator(_environment)]
+Environment = Annotated[dict[str, PathText], AfterValidator(environment)]
 
 
 def _as_number(value: object) -> object:
@@ -102,7 +102,7 @@ class TargetTableBase(BaseModel):
     def _check_unrouted(self, command: str) -> None:
         """Errors: ValueError if this command, whose connections are not redirected, would miss the target."""
 
-    def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+    def _preflight(self, faults: Sequence[FaultUse]) -> list[str]:
         """Check that the plan may run, changing nothing, and return what it will touch. Errors: TargetError."""
         return []
 

@@ -21,7 +21,7 @@ from tests.support.components import require
 #: The benchmark against an nginx whose bodies end with a second, wrong id.
 WRONG_IDS = """
 from benchmarks.http_traffic import __main__, nginx
-nginx._details = lambda: '''* '"id":-1';'''
+nginx.details = lambda: '''* '"id":-1';'''
 __main__.main()
 """
 

@@ -8,7 +8,7 @@ import pytest
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
-from swarmproof.judge.outages.costs import _Costs
+from swarmproof.judge.outages.costs import CostRows
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.pages.series import percentile_curves
@@ -39,7 +39,7 @@ def one_user(begin_ms, slow_ms, outcome=OK):
 @pytest.mark.parametrize("slow_ms", [20, 250, 900, 4500])
 def test_the_median_is_that_of_the_requests_that_met_the_fault(begin_ms, slow_ms):
     case, met = one_user(begin_ms, slow_ms)
-    row = _Costs({}, SimpleNamespace(key_value_part=lambda: None), case.latency).of(case.faults[0])
+    row = CostRows({}, SimpleNamespace(key_value_part=lambda: None), case.latency).of(case.faults[0])
     curve = percentile_curves(SimpleNamespace(latency=case.latency, faults=case.faults))["GET /"]["during faults"]
     found_ms = [
         thresholds.evaluate(case, "p50 during faults", "< 200ms")[0] * 1000,

@@ -27,7 +27,7 @@ from swarmproof.records.tracking.lineage import note_failure
 def api(monkeypatch: pytest.MonkeyPatch) -> Any:
     from swarmproof.load.fleet.conclusion import claims
 
-    monkeypatch.setattr(claims, "_records_every_test", claims._records_every_test)  # the import sets it
+    monkeypatch.setattr(claims, "records_every_test", claims.records_every_test)  # the import sets it
     monkeypatch.setattr(recorder, "metrics", MetricRecorder())
     monkeypatch.setattr(recorder.latency, "stopped_ns", None)
     from swarmproof.load import metrics

@@ -119,7 +119,7 @@ def test_a_run_is_refused(tmp_path, name, edit, words, detail):
 def test_an_option_that_exists_already_is_refused_for_its_own_system_only(tmp_path):
     edit = ("schemes=(", 'options=(StoreOption("depth", 1, ""),), schemes=(')
     env = os.environ | register(save(tmp_path, edit, ("Store, System", "Store, StoreOption, System")))
-    program = "from swarmproof.load.options import _option_conflict as of; print(of('redis') or of('notebook'))"
+    program = "from swarmproof.load.options import option_conflict as of; print(of('redis') or of('notebook'))"
     said = subprocess.check_output([sys.executable, "-c", program], env=env, text=True)
     assert said.startswith(naming("notebook"))
 

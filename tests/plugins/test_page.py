@@ -101,6 +101,6 @@ assert not {"locust", "gevent"} & set(sys.modules)
 def test_type_checkers_see_the_names_that_programs_get():
     imports = [node for node in ast.walk(ast.parse(inspect.getsource(plugins))) if isinstance(node, ast.ImportFrom)]
     typed = {(node.module, name.name) for node in imports for name in node.names if name.name in plugins.__all__}
-    lazy = {(f"swarmproof.{home}", name) for home, names in plugins._NAMES_BY_MODULE.items() for name in names.split()}
+    lazy = {(f"swarmproof.{home}", name) for home, names in plugins.NAMES_BY_MODULE.items() for name in names.split()}
     assert typed == lazy
     assert sorted(name for _, name in lazy) == sorted(plugins.__all__)

@@ -16,7 +16,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import check_path, write_reports
 from swarmproof.report.text.printer import Printer
-from swarmproof.running.api.execution import _result
+from swarmproof.running.api.execution import result
 from tests.judge.synthetic import S, simulate, write_run
 
 
@@ -71,7 +71,7 @@ def test_the_worst_of_two_checks_has_their_name(tmp_path: Path, answers: tuple[s
     good, bad = map(read_contents, runs)
     expected = {"durability": worst, "durability (2)": other}
     assert verdicts[1].check("durability").verdict == worst
-    assert {name: check.verdict for name, check in _result(1, bad).checks.items()} == expected
+    assert {name: check.verdict for name, check in result(1, bad).checks.items()} == expected
     assert {row["check"]: row["b"] for row in compare(good, bad).checks} == expected
     tags = {INVALID: "failure", UNKNOWN: "error", VALID: "system-out"}
     cases = ElementTree.fromstring(render_junit(bad)).iter("testcase")

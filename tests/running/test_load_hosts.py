@@ -10,7 +10,7 @@ import pytest
 
 from swarmproof.load import options
 from swarmproof.running.launcher.locust_process import find_scenario
-from swarmproof.running.load_hosts import MULTI_TARGET, _refuse_unrouted_host, hosts_for, hosts_for_own
+from swarmproof.running.load_hosts import MULTI_TARGET, hosts_for, hosts_for_own, refuse_unrouted_host
 from swarmproof.targets.runtime.errors import TargetError
 
 
@@ -78,12 +78,12 @@ def test_a_host_must_lead_to_the_run_if_its_targets_have_only_routed_ports() -> 
     )
     external: Any = SimpleNamespace(capabilities={"external"}, _routed_addresses=list)
     with pytest.raises(TargetError):
-        _refuse_unrouted_host("http://localhost:1", {}, [routed, external])
+        refuse_unrouted_host("http://localhost:1", {}, [routed, external])
     direct: Any = SimpleNamespace(capabilities=(), _is_only_routed=False)
-    _refuse_unrouted_host("http://127.0.0.1:19010", {}, [routed])
-    _refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed, direct])
+    refuse_unrouted_host("http://127.0.0.1:19010", {}, [routed])
+    refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed, direct])
     with pytest.raises(TargetError):
-        _refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed])
+        refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed])
 
 
 @pytest.mark.slow
@@ -102,7 +102,7 @@ def test_the_table_has_exactly_the_host_options_of_the_scenario(scenario: str) -
     with open(source, encoding="utf-8") as file:
         offered = re.findall(r'options\.offer_host\("(\w+)"', file.read())
     assert [f"{name}-host" for name in offered] == list(MULTI_TARGET[scenario])
-    assert {f"{name}_host" for name in offered} <= set(options._offered)
+    assert {f"{name}_host" for name in offered} <= set(options.offered)
 
 
 def test_a_locustfile_is_the_one_beside_its_plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -54,14 +54,14 @@ step_progress.STALL_S, step_progress.SHOW_EVERY_S = 4, 0.5
 SLOW_HISTOGRAMS = """
 from swarmproof.records.measurements import latency
 
-def slowly(path, read=latency._deltas_with_share):
+def slowly(path, read=latency.deltas_with_share):
     pathlib.Path("reading").touch()
     for number in range(70):
         time.sleep(0.1)
         yield {"clock": latency.read_clock(), "operations": {}}, number / 70
     yield from read(path)
 
-latency._deltas_with_share = slowly
+latency.deltas_with_share = slowly
 """
 ENDLESS_EXPORT = """
 import pathlib
@@ -73,7 +73,7 @@ def endless(store):
         sum(range(100_000))
         yield ""
 
-hlog._lines = endless
+hlog.lines = endless
 """
 #: The run is past its time limit as soon as the slow work has begun.
 OVERDUE = """

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.servers.metrics import MAX_LISTED_CLIENTS, _clients
+from swarmproof.servers.metrics import MAX_LISTED_CLIENTS, clients
 from swarmproof.servers.worker_metrics import all_clients
 from tests.servers.clients import EnvelopeClient, RawClient, http_json, http_request
 from tests.support.processes import ServerProcess
@@ -43,8 +43,8 @@ def test_a_list_of_clients_that_is_cut_says_how_many_are_missing() -> None:
         one = SimpleNamespace(peer="127.0.0.1:5000", messages=1, last_message_s=0.0, pending_bytes=0)
         return SimpleNamespace(connections=[one] * size)
 
-    assert len(_clients(group(MAX_LISTED_CLIENTS))) == MAX_LISTED_CLIENTS
-    cut = _clients(group(MAX_LISTED_CLIENTS + 7))
+    assert len(clients(group(MAX_LISTED_CLIENTS))) == MAX_LISTED_CLIENTS
+    cut = clients(group(MAX_LISTED_CLIENTS + 7))
     assert (len(cut), cut[-1]) == (MAX_LISTED_CLIENTS + 1, {"not_listed": 7})
     of_two_workers = all_clients([json.dumps(cut), json.dumps(cut)])
     assert (len(of_two_workers), of_two_workers[-1]) == (2 * MAX_LISTED_CLIENTS + 1, {"not_listed": 14})

@@ -10,7 +10,7 @@ import redis
 from swarmproof.running.building import build_targets, table_for
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.service_links import _Rerouted
+from swarmproof.targets.service_links import Rerouted
 from tests.support.components import require, require_postgres
 
 Start = Callable[[str], ClusterTarget]
@@ -37,7 +37,7 @@ def test_the_postgres_url_leads_to_the_primary(nodes: int, start: Start) -> None
     require_postgres()
     cluster = start(f"postgres:{nodes}")
     urls = [cluster.references()[field] for field in ("url", "query_url")]
-    rerouted = _Rerouted(cluster, {member.port: 7 for member in cluster.members}).references()["query_url"]
+    rerouted = Rerouted(cluster, {member.port: 7 for member in cluster.members}).references()["query_url"]
     assert psycopg.conninfo.conninfo_to_dict(rerouted)["port"].split(",") == ["7"] * nodes
     if nodes > 1:
         assert cluster.wait_until_all_answer(30) == []

@@ -3,4 +3,4 @@
 from swarmproof.load.timing import kernel_times
 from swarmproof.locustfiles.envelope import *  # noqa: F403
 
-kernel_times._HAS_TIMES = False  # type: ignore[misc]
+kernel_times.HAS_TIMES = False  # type: ignore[misc]

@@ -25,7 +25,7 @@ from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
 from swarmproof.report.pages.html import render_html
-from swarmproof.running.api.execution import _result
+from swarmproof.running.api.execution import result
 from swarmproof.workloads.ledger.checking.evidence import MAX_MARKS, MAX_REFS
 
 
@@ -54,7 +54,7 @@ class Shop:
         return judge(self.run, **options)
 
     def ledgers(self):
-        return _result(self.judge().exit_code, read_contents(self.run)).ledgers
+        return result(self.judge().exit_code, read_contents(self.run)).ledgers
 
 
 @pytest.fixture

@@ -27,7 +27,7 @@ def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Install
     def forget() -> None:
         vars(workloads.SPECS).pop("_points", None)
         workloads.SPECS._loaded.clear()
-        for cached in (workloads.installed, workloads.needed_methods, history._reads):
+        for cached in (workloads.installed, workloads.needed_methods, history.reads):
             cached.cache_clear()
 
     def install(reference: str = "tests.workloads.journal:WORKLOAD") -> None:

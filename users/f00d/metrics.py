@@ -27,14 +27,14 @@ LATENCY_BOUNDS_NS: Final = [round(bound_s * 1_000_000_000) for bound_s in LATENC
 
 
 #: Devices that have something to hand on.
-_counting: "Final[set[DeviceMetrics]]" = set()
+counting: "Final[set[DeviceMetrics]]" = set()
 
 
 class _Registry(CollectorRegistry):
     """Has the devices hand on what they have counted before it is read."""
 
     def collect(self) -> Iterable[Metric]:
-        for device in list(_counting):
+        for device in list(counting):
             device.hand_on()
         return super().collect()
 
@@ -104,7 +104,7 @@ samples = _HappyPath()
 
 def start_anew() -> None:
     """Another run begins: forget the last one's numbers."""
-    _counting.clear()
+    counting.clear()
     for metric in (packets_sent, packets_received, packet_latency_seconds, retransmits, decode_errors):
         metric.clear()
     samples.take()
@@ -126,13 +126,13 @@ class DeviceMetrics:
 
     def acknowledged(self, service_ns: int) -> None:
         """A packet was sent and acknowledged so much later."""
-        _counting.add(self)
+        counting.add(self)
         self._in_bucket[bisect_left(LATENCY_BOUNDS_NS, service_ns)] += 1
         self._service_ns += service_ns
 
     def hand_on(self) -> None:
         """Into the metrics with what was counted."""
-        _counting.discard(self)
+        counting.discard(self)
         in_bucket, service_ns = self._in_bucket, self._service_ns
         self._in_bucket, self._service_ns = [0] * len(in_bucket), 0
         self.acknowledged_many(in_bucket, service_ns)

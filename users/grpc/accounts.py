@@ -8,9 +8,9 @@ from gevent import getcurrent
 
 from swarmproof.load.client import BaseClient
 from swarmproof.load.locust_adapter.task_starts import note_request, note_request_end
-from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout, _GivenUp
+from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout, ScriptTimeout
 from swarmproof.load.timing.open_load import OpenPace
-from swarmproof.load.timing.pace import REFUSED_PAUSE_S, Pace, _end_wait
+from swarmproof.load.timing.pace import REFUSED_PAUSE_S, Pace, end_wait
 from swarmproof.records.measurements.violations import SHAPE
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.lineage import lineage
@@ -121,8 +121,8 @@ class LoadAccounts(Accounts):
                 name, rpc.intended_ns, rpc.call_ns, answered_ns, length=rpc.received_bytes, response=rpc.response
             )
         elif isinstance(failure, GivenUp):
-            _end_wait()
-            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, _GivenUp())
+            end_wait()
+            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, ScriptTimeout())
         elif isinstance(failure, Cancelled):
             recording.cancelled(name, rpc.unanswered_since_ns(), call_ns=rpc.call_ns)
         else:

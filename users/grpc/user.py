@@ -1,4 +1,4 @@
-"""The user for gRPC services. Only `_channel_class` imports gRPC's libraries, which are an extra."""
+"""The user for gRPC services. Only `channel_class` imports gRPC's libraries, which are an extra."""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 options.offer("depth", "timeout", "tls_ca")
 
 
-def _channel_class() -> "type[Channel]":
+def channel_class() -> "type[Channel]":
     """Raises LocalProtocolError."""
     try:
         from swarmproof.users.grpc.channel import Channel
@@ -60,7 +60,7 @@ class GrpcClient(BaseClient):
             hurries=hurries(user),
         )
         self._accounts = LoadAccounts(self)
-        self.channel = _channel_class()(self._server, self._accounts)
+        self.channel = channel_class()(self._server, self._accounts)
 
     def for_lane(self, user: Any) -> Self:
         lane = super().for_lane(user)
@@ -110,7 +110,7 @@ class GrpcUser(ProtocolUser):
     @classmethod
     def target(cls, environment: Any) -> Host:
         """Return the parsed host. Raises LocalProtocolError if it is invalid, or gRPC's libraries are missing."""
-        _channel_class()
+        channel_class()
         return super().target(environment)
 
     def _make_client(self, target: Host) -> GrpcClient:

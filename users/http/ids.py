@@ -27,7 +27,7 @@ _OURS: Final = "73776d70726f"
 _ID: Final = pattern(_OURS + "([0-9a-f]{4})([0-9a-f]{16})")
 _HEX: Final = [b"%02x" % number for number in range(256)]
 _MARK: Final = _OURS.encode()
-_own: OrderedDict[str, bytes] = OrderedDict()  # with the tag of the URL
+own: OrderedDict[str, bytes] = OrderedDict()  # with the tag of the URL
 
 
 class Match(Enum):
@@ -67,8 +67,8 @@ def owner(echoed: Iterable[tuple[str, str]], sent: tuple[str, ...], tag: bytes) 
     for _, value in echoed:
         if value in sent:
             continue
-        if value in _own:
-            return value, _compare(_own[value], tag)
+        if value in own:
+            return value, _compare(own[value], tag)
         if found := _ID.search(value):
             return found[2], _compare(found[1].encode(), tag)
     return "", Match.NONE
@@ -83,10 +83,10 @@ def _compare(one: bytes, other: bytes) -> Match:
 def remember(values: Iterable[str], tag: bytes = b"") -> None:
     """The script itself sends these with a request, for the URL of this tag."""
     for value in values:
-        _own[value] = tag
-        _own.move_to_end(value)
-    while len(_own) > MAX_REMEMBERED:
-        _own.popitem(last=False)
+        own[value] = tag
+        own.move_to_end(value)
+    while len(own) > MAX_REMEMBERED:
+        own.popitem(last=False)
 
 
 def stranger(
@@ -99,7 +99,7 @@ def stranger(
     for name, value in echoed:
         if value in sent:
             continue
-        if value in _own:
+        if value in own:
             return CROSSED, "", f"its {name} belongs to another request: {value[:80]}"
         found = _ID.search(value)
         if found is None:

@@ -7,16 +7,16 @@ from typing import Any
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.load.recording.requests import _EPOCH_OFFSET_S, Recording
+from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
-from swarmproof.users.http.transport.connecting import _add_time
+from swarmproof.users.http.transport.connecting import add_time
 
 
 def epoch_s(monotonic_ns: int) -> float:
-    return _EPOCH_OFFSET_S + monotonic_ns / NS_PER_S
+    return EPOCH_OFFSET_S + monotonic_ns / NS_PER_S
 
 
 class HttpRecording(Recording):
@@ -90,7 +90,7 @@ class HttpRecording(Recording):
         if failure is not None:
             self._note_failure(failure)
         self._record(self.operation(name), *times, OK if failure is None else FAILED)
-        _add_time(self._first_byte_metric(name), response._first_byte_ns)
+        add_time(self._first_byte_metric(name), response._first_byte_ns)
         self._fire(
             request_type=self.request_type,
             name=name,
@@ -124,7 +124,7 @@ class HttpRecording(Recording):
     ) -> None:
         """A request that an exception in its task ended: its check has failed, or its user is stopped."""
         if first_byte_ns:  # otherwise it was stopped before it was sent
-            _add_time(self._first_byte_metric(name), first_byte_ns)
+            add_time(self._first_byte_metric(name), first_byte_ns)
         call = Call()
         intended_ns, call.call_ns, call.return_ns = times
         self.interrupted(name, intended_ns, call, error, is_answered=is_answered)

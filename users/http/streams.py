@@ -15,7 +15,7 @@ from gevent.exceptions import ConcurrentObjectUseError
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
-from swarmproof.load.timing.pace import _pause_openly
+from swarmproof.load.timing.pace import pause_openly
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.tracking.stream_life import StreamLife
 from swarmproof.records.tracking.timed_events import RawEvents
@@ -219,7 +219,7 @@ class Stream:
         if life is not None:
             life.is_awaited = True
         try:
-            _pause_openly(self._reader, self._hub)
+            pause_openly(self._reader, self._hub)
         except BaseException as error:
             if life is not None:
                 life.interrupt(error)

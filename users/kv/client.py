@@ -92,7 +92,7 @@ class OutcomeUnknown(RequestFailure):
     """The operation may or may not have been applied."""
 
 
-class _ReadFailed(ConnectFailed):
+class ReadFailed(ConnectFailed):
     """The server was reached, but answered the read that tests a new connection with an error."""
 
 
@@ -412,7 +412,7 @@ class KvClient(BaseClient):
         if attempts.refusals == len(self.cluster.nodes):
             attempts.refusals = 0
             # An error from the server is no failure to connect. A write was not sent, so it counts only if it gives up.
-            if not isinstance(attempts.failure, _ReadFailed):
+            if not isinstance(attempts.failure, ReadFailed):
                 self.recording.connection_attempt(intended_ns, monotonic_ns(), attempts.failure)
             elif attempts.read_as is not None:
                 recording, name = attempts.read_as

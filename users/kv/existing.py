@@ -32,7 +32,7 @@ from swarmproof.records.run.existing_clusters import (
 )
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Survey, Unreachable, _Unsafe
+from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Survey, Unreachable, Unsafe
 from swarmproof.targets.stores.run_notes import RENEW_EVERY_S, new_mark
 
 logger = logging.getLogger(__name__)
@@ -108,7 +108,7 @@ class Registration:
             try:
                 survey = Survey() if is_skipped else keeper.preflight()
             except ClusterError as error:
-                if isinstance(error, Unreachable | _Unsafe) or not is_tentative:
+                if isinstance(error, Unreachable | Unsafe) or not is_tentative:
                     raise
                 survey = Survey(warnings=[f"no preflight for {user_class.__name__} before its on_start: {error}"])
             wanted = KEEP if options.value(environment.parsed_options, "keep_data") else REMOVE

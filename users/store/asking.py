@@ -14,7 +14,7 @@ from swarmproof.protocols.kv import GET, NOT_LEADER, PUT, UNKNOWN, KvReply
 from swarmproof.protocols.kv import OK as ANSWERED
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.measurements.request_names import _NOT_DONE
+from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
 from swarmproof.records.recorder import recorder
 from swarmproof.targets.stores.answering import Question
 from swarmproof.targets.stores.store import Store
@@ -22,7 +22,7 @@ from swarmproof.users.kv.client import NO_LEADER, OUTCOME_UNKNOWN, Attempts, KvC
 from swarmproof.users.kv.cluster import Node
 
 #: What a table adds to the name of a request that the store answered with "not now" (`NotDone`).
-NOT_DONE: Final = _NOT_DONE
+NOT_DONE: Final = NOT_DONE_SUFFIX
 
 
 class Answer(NamedTuple):

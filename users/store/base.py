@@ -215,7 +215,7 @@ class StoreBaseUser(KvUser):
         return mix
 
 
-def _refuse_who_is_turned_away(environment: Any, **_: Any) -> None:
+def refuse_who_is_turned_away(environment: Any, **_: Any) -> None:
     """Headless, a store that lets nobody in ends the run before it starts, in one sentence."""
     global _numbers
     parsed = environment.parsed_options
@@ -237,8 +237,8 @@ def _refuse_who_is_turned_away(environment: Any, **_: Any) -> None:
 @events.init_command_line_parser.add_listener  # type: ignore[untyped-decorator]
 def _after_the_locustfiles_own_listeners(**_: Any) -> None:
     """They may make what is needed to connect. The final read goes before, and ends the process."""
-    if _refuse_who_is_turned_away not in listeners_of(events.init):
-        events.init.add_listener(_refuse_who_is_turned_away)
+    if refuse_who_is_turned_away not in listeners_of(events.init):
+        events.init.add_listener(refuse_who_is_turned_away)
 
 
 def _tasks_of(mix: Mapping[str, int], operations: Operations) -> list[Any]:

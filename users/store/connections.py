@@ -18,7 +18,7 @@ from swarmproof.targets.stores.answering import words_of
 from swarmproof.targets.stores.housekeeping import redact_password
 from swarmproof.targets.stores.store import Node as Place
 from swarmproof.targets.stores.store import Store
-from swarmproof.users.kv.client import _ReadFailed
+from swarmproof.users.kv.client import ReadFailed
 from swarmproof.users.kv.cluster import Cluster, Node
 
 # What a library may take to end a connection, which may be to a node that is gone.
@@ -111,7 +111,7 @@ class Connections:
         except Exception as error:
             self.drop(node)
             failure = self._failed(error)
-            raise (_ReadFailed(failure.text) if is_reading and _is_an_answer(error) else failure) from error
+            raise (ReadFailed(failure.text) if is_reading and _is_an_answer(error) else failure) from error
         self._on_connect(started_ns, monotonic_ns(), None)
         return store
 

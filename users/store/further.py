@@ -72,7 +72,7 @@ class FurtherClient(AskingClient):
 
     def acquire(self, lock: str) -> Answer | None:
         """Take a lock. The answer's value is the fencing token, if any; `done` is False if the lock is already held."""
-        answer = self.ask("lock", "acquire", lock, None, lambda store: _granted(store, lock))
+        answer = self.ask("lock", "acquire", lock, None, lambda store: granted(store, lock))
         return answer._replace(value=answer.value["token"]) if answer is not None and answer.done else answer
 
     def release(self, lock: str, token: Any = None) -> Answer | None:
@@ -98,7 +98,7 @@ def _done(call: Callable[[Store], Any]) -> Callable[[Store], None]:
     return call_only
 
 
-def _granted(store: Store, lock: str) -> dict[str, Any]:
+def granted(store: Store, lock: str) -> dict[str, Any]:
     """As it is written down. Errors: NotDone when the lock is taken."""
     try:
         answer = store.acquire(lock)

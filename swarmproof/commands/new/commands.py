@@ -85,7 +85,7 @@ def plan(
 
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
-    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, _warning_for, write_plan
+    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, warning_for, write_plan
 
     writers = (_write_kubernetes_plan, _write_compose_plan)
     if not any(write(locustfile, command, host, output) for write in writers):
@@ -94,7 +94,7 @@ def plan(
             typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
         else:
             typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
-        if warning := _warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
+        if warning := warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
             typer.echo(f"warning: {warning}", err=True)
     typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")
 
@@ -183,7 +183,7 @@ def _write_compose_plan(given: Path | None, command: str | None, host: str | Non
     if file is None or command or (locustfile and not (locustfile.suffix == ".py" and locustfile.is_file())):
         return False
     try:
-        texts, notes = compose._draft(file, locustfile, host, output)
+        texts, notes = compose.draft(file, locustfile, host, output)
     except NewFilesError as error:
         if locustfile is None:
             raise

@@ -14,13 +14,13 @@ from swarmproof.protocols.host_forms import without_tls
 from swarmproof.running.plan.for_locustfile import toml_text
 from swarmproof.systems.compose.cli import USUAL_NAMES, Model, read_model
 from swarmproof.systems.compose.files import selection
-from swarmproof.systems.compose.files.definition import COMPLETED, Definition, _has_job_name, _NotIsolatable, _replicas
-from swarmproof.systems.compose.member import _DEBUGGER_PORTS
+from swarmproof.systems.compose.files.definition import COMPLETED, Definition, NotIsolatable, has_job_name, replicas
+from swarmproof.systems.compose.member import DEBUGGER_PORTS
 
 SUFFIXES: Final = (".yml", ".yaml")
-_HTTP_PORTS, _HTTPS_PORTS = (80, 8080, 8000, 3000, 5000), (443, 8443)
+HTTP_PORTS, HTTPS_PORTS = (80, 8080, 8000, 3000, 5000), (443, 8443)
 #: Of databases, brokers, mail servers and debuggers.
-_OTHER_PORTS: Final = (
+OTHER_PORTS: Final = (
     *(22, 25, 53, 1025, 1433, 1883, 2181, 2345, 3306, 4222, 5005, 5432, 5672, 6379, 9042, 9092, 9229, 11211, 27017),
 )
 #: Images whose clients do not use HTTP, whichever port they publish.
@@ -61,7 +61,7 @@ _PARTITION: Final = """
 # at = "20s"
 # for = "3s"
 """
-_LOCUSTFILE: Final = '''\
+LOCUSTFILE: Final = '''\
 from locust import HttpUser, between, task
 
 
@@ -89,10 +89,10 @@ def find_file(*folders: Path) -> Path | None:
 
 def texts_for(file: Path, locustfile: Path | None, host: str | None, output: Path) -> dict[Path, str]:
     """The plan, and a locustfile if there is none. Errors: NewFilesError."""
-    return _draft(file, locustfile, host, output)[0]
+    return draft(file, locustfile, host, output)[0]
 
 
-def _draft(file: Path, locustfile: Path | None, host: str | None, output: Path) -> tuple[dict[Path, str], list[str]]:
+def draft(file: Path, locustfile: Path | None, host: str | None, output: Path) -> tuple[dict[Path, str], list[str]]:
     """As `texts_for`, and also the lines that the user should read."""
     folder, files = output.parent, _with_override(file)
     usual = [place / plan.USUAL_LOCUSTFILE for place in (folder, file.parent)]
@@ -131,7 +131,7 @@ def _draft(file: Path, locustfile: Path | None, host: str | None, output: Path) 
     )
     notes = [f"{name} is left out: {problem}" for name, problem in fitted.excluded.items()]
     notes += [f"before the plan can run: {fitted.refusal}"] if fitted.refusal else []
-    return {output: text} | ({} if locustfile else {usual[0]: _LOCUSTFILE}), notes
+    return {output: text} | ({} if locustfile else {usual[0]: LOCUSTFILE}), notes
 
 
 def _key(name: str, values: Collection[str], comment: str) -> str:
@@ -142,7 +142,7 @@ def _is_unawaited_job(name: str, services: Model) -> bool:
     entry, needs = services[name], [other.get("depends_on", {}).get(name, {}) for other in services.values()]
     keeps_running = entry.get("ports") or entry.get("restart") in ("always", "unless-stopped")
     is_awaited = any(how.get("condition") in (COMPLETED, "service_healthy") for how in needs)
-    return _has_job_name(name) and not keeps_running and not is_awaited
+    return has_job_name(name) and not keeps_running and not is_awaited
 
 
 class _Fitted(NamedTuple):
@@ -160,11 +160,11 @@ def _fit(model: Model, folder: Path, hint: str) -> _Fitted:
     empty: list[str] = []
     while True:
         rest = selection.without_services(model, excluded)
-        services = {name: entry for name, entry in (rest.get("services") or {}).items() if _replicas(entry)}
+        services = {name: entry for name, entry in (rest.get("services") or {}).items() if replicas(entry)}
         try:
             images = selection.existing_images(rest, selection.engine_has_image)
             Definition(selection.with_images(rest, images), folder, {}, empty=empty)
-        except _NotIsolatable as refused:
+        except NotIsolatable as refused:
             folders = set(re.findall(r'add empty = \["(.*?)"\]', " ".join(refused.problems))) - {".", *empty}
             spare = [name for name in refused.services if _can_spare(name, services, hint)]
             if folders:
@@ -203,7 +203,7 @@ def choose_host(services: Model, hint: str, *, must_match: bool) -> tuple[_Port,
         raise ValueError(f"{problem}; use --host http://SERVICE:PORT with one of {', '.join(services)}")
     else:
         port = min(ports, key=lambda port: _rank(port, services))
-        scheme = "https" if port.inner in _HTTPS_PORTS else without_tls(url.scheme)
+        scheme = "https" if port.inner in HTTPS_PORTS else without_tls(url.scheme)
         scheme = scheme if "://" in hint or _is_http(port, services) else "tcp"
     return port, f"{scheme}://{{{port.service}:{port.inner}}}{url.path.rstrip('/')}"
 
@@ -213,15 +213,15 @@ def _rank(port: _Port, services: Model) -> tuple[bool, ...]:
         not _is_http(port, services),
         _is_tool(services[port.service]),
         port.published is None,
-        port.inner in _DEBUGGER_PORTS,
+        port.inner in DEBUGGER_PORTS,
         any(port.service in other.get("depends_on", ()) for other in services.values() if _may_be_in_front(other)),
-        port.inner not in _HTTP_PORTS,
+        port.inner not in HTTP_PORTS,
     )
 
 
 def _is_http(port: _Port, services: Model) -> bool:
     """Whether it may be."""
-    return port.inner not in _OTHER_PORTS and not _OTHER_IMAGES.search(services[port.service].get("image", ""))
+    return port.inner not in OTHER_PORTS and not _OTHER_IMAGES.search(services[port.service].get("image", ""))
 
 
 def _may_be_in_front(service: Model) -> bool:

@@ -67,7 +67,7 @@ def texts_for(source: Path, locustfile: Path | None, output: Path) -> dict[Path,
     try:
         definition = Definition(None, None, read_manifests(Path(), list(map(str, paths))), ())  # type: ignore[arg-type]
         ports = [(name, port) for name, body in definition.services.items() for port in tcp_ports(body)]
-        ports = [one for one in ports if one[1] not in compose._OTHER_PORTS and definition.behind(*one)]
+        ports = [one for one in ports if one[1] not in compose.OTHER_PORTS and definition.behind(*one)]
         ports = [one for one in ports if definition.services[one[0]]["spec"].get("clusterIP") != "None"]
     except ImportError:
         raise NewFilesError(f"{source} has Kubernetes manifests; install swarmproof[kubernetes]") from None
@@ -80,12 +80,12 @@ def texts_for(source: Path, locustfile: Path | None, output: Path) -> dict[Path,
 
     def rank(candidate: tuple[str, int]) -> tuple[bool, bool]:
         is_inner = definition.services[candidate[0]]["spec"].get("type", "ClusterIP") == "ClusterIP"
-        return is_inner, candidate[1] not in compose._HTTP_PORTS
+        return is_inner, candidate[1] not in compose.HTTP_PORTS
 
     service, port = min(ports, key=rank)
     workload = definition.workloads[definition.behind(service, port)[0]]
     script = locustfile or folder / plan.USUAL_LOCUSTFILE
-    url = f"{'https' if port in compose._HTTPS_PORTS else 'http'}://{{{service}:{port}}}"
+    url = f"{'https' if port in compose.HTTPS_PORTS else 'http'}://{{{service}:{port}}}"
     text = _PLAN.format(
         manifests=", ".join(toml_text(os.path.relpath(one.resolve(), folder.resolve())) for one in paths),
         locustfile=toml_text(plan.seen_from(folder, script)),
@@ -93,7 +93,7 @@ def texts_for(source: Path, locustfile: Path | None, output: Path) -> dict[Path,
         target=toml_text(workload.member_names[0]),
         limits=plan.LIMITS[True],
     )
-    return {output: text} | ({} if script.exists() else {script: compose._LOCUSTFILE})
+    return {output: text} | ({} if script.exists() else {script: compose.LOCUSTFILE})
 
 
 def _folders_with_workloads(folder: Path, depth: int) -> Iterator[Path]:

@@ -85,7 +85,7 @@ def write_plan(locustfile: Path, command: str | None, host: str | None, output: 
     write_new(output, plan_text(locustfile, command, host, output.parent))
 
 
-def _warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
+def warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
     """What the user must check in the plan. Errors: NewFilesError."""
     server = _find_server(locustfile, command, host)
     return _GUESS.format(port=server.port) if command and server.is_guessed else None
@@ -111,7 +111,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         command=toml_text(command or "python3 server.py"),
         port=server.port,
         given_port="" if "{port}" in (command or "") else "# ",
-        port_note=f"# Check: {warning}.\n" if (warning := _warning_for(locustfile, command, host)) else "",
+        port_note=f"# Check: {warning}.\n" if (warning := warning_for(locustfile, command, host)) else "",
     )
     return _PLAN.format(
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),

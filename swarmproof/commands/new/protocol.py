@@ -88,7 +88,7 @@ def _write(name: str, folder: Path, what_for: str, contents: Mapping[str, str], 
         folder.mkdir(parents=True, exist_ok=True)
         for path, template in files.items():
             with path.open("x", encoding="utf-8") as file:
-                file.write(_template(what_for, template).substitute(names))
+                file.write(load_template(what_for, template).substitute(names))
     except OSError as error:
         raise NewFilesError(f"cannot write {error.filename}: {error.strerror}") from error
     return [(path, contents[template]) for path, template in files.items()]
@@ -102,6 +102,6 @@ def check_name(name: str, what_for: str = "protocol") -> None:
         raise NewFilesError(f"{name!r} is taken by Python or by swarmproof; choose another name, such as {name}_wire")
 
 
-def _template(what_for: str, name: str) -> string.Template:
+def load_template(what_for: str, name: str) -> string.Template:
     path = resources.files(__package__) / "templates" / what_for / (name.replace("${name}", "NAME") + SUFFIX)
     return string.Template(path.read_text("utf-8"))

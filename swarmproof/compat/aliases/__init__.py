@@ -23,7 +23,7 @@ from swarmproof.compat.aliases.table import (
 )
 
 
-def _has_aliases(name: str) -> bool:
+def has_aliases(name: str) -> bool:
     key = name.removeprefix("swarmproof.")
     tables = (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS, INSERTED_FIELDS, FORMER_MODULES)
     return any(key in table for table in tables)
@@ -50,7 +50,7 @@ def keep_released_names(name: str) -> None:
     for path, renamed in ARGUMENTS.get(key, {}).items():
         owner, _, function = path.rpartition(".")
         holder = getattr(module, owner) if owner else module
-        setattr(holder, function, _with_old_keywords(getattr(holder, function), renamed))
+        setattr(holder, function, with_old_keywords(getattr(holder, function), renamed))
     for owner, inserted in INSERTED_FIELDS.get(key, {}).items():
         import_module("swarmproof.compat.aliases.field_order").accept_both_orders(getattr(module, owner), inserted)
 
@@ -105,7 +105,7 @@ def _apply_to_subclasses(base: type[Any], adapt: Callable[[type[Any]], None]) ->
     base.__init_subclass__ = classmethod(init_subclass)  # type: ignore[assignment]
 
 
-def _with_old_keywords(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:
+def with_old_keywords(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:
     @functools.wraps(function)
     def call(*arguments: Any, **keywords: Any) -> Any:
         if not keywords:

@@ -3,7 +3,7 @@
 import inspect
 from typing import Any, Final
 
-from swarmproof.compat.aliases import _with_old_keywords
+from swarmproof.compat.aliases import with_old_keywords
 from swarmproof.targets.stores import systems
 
 _LISTS: Final = {
@@ -22,7 +22,7 @@ def keep_released_interface(fault: Any) -> None:
     own = dict(vars(fault))
     for name, method in own.items():
         if inspect.isfunction(method) and not name.startswith("_") and "injection" in method.__code__.co_varnames:
-            setattr(fault, name, _with_old_keywords(method, {"strike": "injection"}))
+            setattr(fault, name, with_old_keywords(method, {"strike": "injection"}))
     if "accepts" in own:
         fault.options = {option.name: option.example for option in fault.accepts}
         fault.readers = {option.name: option.read for option in fault.accepts}

@@ -5,7 +5,7 @@ import os
 import sys
 from pathlib import Path
 
-from swarmproof.load.fleet.locust_with_records import _prepare, _run_planned
+from swarmproof.load.fleet.locust_with_records import prepare_planned_job, run_planned
 from swarmproof.load.fleet.startup.arguments import Question
 from swarmproof.load.fleet.startup.inspection import inspect_and_exit
 from swarmproof.load.fleet.startup.jobs import InspectJob, LoadJob, PlanContext, ReadJob, RolesJob
@@ -29,25 +29,25 @@ def _take_arguments(count: int) -> list[str]:
 
 def prepare(whose: str, report: Path, told: str) -> Settings:
     """Set up Locust for a plan, without starting it."""
-    return _prepare(_load_job(whose, report, told))
+    return prepare_planned_job(_load_job(whose, report, told))
 
 
 def load_main() -> None:
     """Run a load job from the arguments SOURCE SETTINGS-FILE CONTEXT LOCUST-ARGUMENT..."""
     source, report, context = _take_arguments(3)
-    _run_planned(_load_job(source, Path(report), context))
+    run_planned(_load_job(source, Path(report), context))
 
 
 def read_main() -> None:
     """Run a read job from the arguments SOURCE SETTINGS-FILE CONTEXT TASK LOCUST-ARGUMENT..."""
     source, _, context, task = _take_arguments(4)
-    _run_planned(ReadJob(source, [], _context(context), task))
+    run_planned(ReadJob(source, [], _context(context), task))
 
 
 def roles_main() -> None:
     """Run a roles job from the arguments SOURCE CONTEXT LOCUST-ARGUMENT..."""
     source, context = _take_arguments(2)
-    _run_planned(RolesJob(source, [], _context(context), **json.loads(os.environ["SWARMPROOF_ROLES"])))
+    run_planned(RolesJob(source, [], _context(context), **json.loads(os.environ["SWARMPROOF_ROLES"])))
 
 
 def inspect_main() -> None:

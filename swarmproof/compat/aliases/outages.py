@@ -59,7 +59,7 @@ class Exact(UserHistory):
         super().__init__(types, rows)
 
     def first_write_ns(self, fault: FaultRecord) -> int | None:
-        return self.writes_resumed_ns(fault.requested_ns, costs._gap_begins_by_ns(fault))
+        return self.writes_resumed_ns(fault.requested_ns, costs.gap_begins_by_ns(fault))
 
     def writes_resumed_ns(self, begin_ns: int, end_ns: int) -> int | None:
         return figures.writes_resumed_ns(self, begin_ns, end_ns)
@@ -115,7 +115,7 @@ class WholeSeconds:
         return figures.percentiles(self._line, strike_ns, over_ns, previous_ns, next_ns)
 
 
-class Costs(costs._Costs):
+class Costs(costs.CostRows):
     """The rows of outages.csv, from a list of key-value operations."""
 
     def __init__(self, facts: dict[str, Any], operations: Sequence[Operation], latency: LatencyStore) -> None:
@@ -141,7 +141,7 @@ def split(period: Period, line: Timeline, failures: Iterable[Trouble], exact: Ex
 def without_delays(waits: list[Trouble], line: Timeline, fault: FaultRecord, healed_s: float) -> list[Trouble]:
     """Drop the waits that a fault which only slows requests explains."""
     first = fault.requested_ns // NS_PER_S + 1
-    return symptoms.beyond_delay(line, waits, first, healed_s) if impact._only_slows(fault) else waits
+    return symptoms.beyond_delay(line, waits, first, healed_s) if impact.only_slows(fault) else waits
 
 
 @dataclass(frozen=True, slots=True)

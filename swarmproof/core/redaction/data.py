@@ -10,13 +10,13 @@ from typing import Any, Final
 from urllib.parse import unquote_to_bytes
 
 from swarmproof.core.redaction.known import (
-    _remember_with_name,
     find_known,
     inherit,
     redact,
     redact_known,
     remember_in_context,
     remember_secret,
+    remember_with_name,
 )
 from swarmproof.core.redaction.names import HIDDEN, is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import (
@@ -106,7 +106,7 @@ def _remember_configuration(text: str) -> None:
             remember_secret(reading)
         # A password that is an ordinary word, or a key that reads like a name, is hidden only where its name is.
         if is_distinct != is_distinctive(value) and name_start < start:
-            _remember_with_name(text[name_start:start], value)
+            remember_with_name(text[name_start:start], value)
     decided = {setting.start for setting in settings if not setting.is_distinct}
     others = [span for span in find_secrets(text) if span[0] not in decided and not is_reference(text[slice(*span)])]
     _remember_spans(text, [], others)

@@ -96,14 +96,14 @@ def remember_secret(value: str) -> None:
     _add({spelling: (0, 0) for one in distinctive for spelling in _spellings(one)})
 
 
-def _remember_declared(value: str) -> None:
+def remember_declared(value: str) -> None:
     """As `remember_secret`, for a value that is declared to be secret: even a word or a number is hidden."""
     remember_secret(value)
     if len(value) >= _MIN_DECLARED_CHARS and HIDDEN not in value:
         _add(dict.fromkeys(_spellings(value), (0, 0)))
 
 
-def _remember_with_name(name: str, value: str) -> None:
+def remember_with_name(name: str, value: str) -> None:
     """Hide an ordinary value where it follows `name`, which includes the separator, such as `password: `."""
     _add({spell(name + value): (len(spell(name)), 0) for spell in (str, _as_json)})
 

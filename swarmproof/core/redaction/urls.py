@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from swarmproof.core.redaction.known import _remember_with_name, remember_secret
+from swarmproof.core.redaction.known import remember_secret, remember_with_name
 from swarmproof.core.redaction.patterns import find_url_tokens
 
 _URL: Final = re.compile(r"://(?:[^\s/?]*@)?(?P<host>[^\s/?]+(?:/|\?))(?P<rest>\S+)")
@@ -19,4 +19,4 @@ def remember_url_path(url: str) -> None:
     """Hide its whole path and query where they follow its host. Elsewhere, `/v1` may mean anything."""
     if found := _URL.search(url):
         for rest in filter(None, {found["rest"], found["rest"].partition("?")[0]}):
-            _remember_with_name(found["host"], rest)
+            remember_with_name(found["host"], rest)

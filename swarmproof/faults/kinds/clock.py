@@ -12,7 +12,7 @@ from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import Recipe
 from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.targets.base import Member
-from swarmproof.targets.clocks import NodeClock, _why_unaffected
+from swarmproof.targets.clocks import NodeClock, why_unaffected
 from swarmproof.targets.stores import systems
 
 CLOCK: Final = "clock"
@@ -95,9 +95,9 @@ def _why_out_of_reach(member: Member) -> str:
     running = programs(member.pids)
     if any(one.listens for one in running):
         running = [one for one in running if one.listens or one.uses_tcp]
-    suspects = [one for one in running if _why_unaffected(one.pid, one.name)]
+    suspects = [one for one in running if why_unaffected(one.pid, one.name)]
     time.sleep(_LOADS_WITHIN_S if suspects else 0)
-    return next(filter(None, (_why_unaffected(one.pid, one.name) for one in suspects)), "")
+    return next(filter(None, (why_unaffected(one.pid, one.name) for one in suspects)), "")
 
 
 def _idle_servers(member: Member) -> list[str]:

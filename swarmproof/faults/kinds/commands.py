@@ -15,7 +15,7 @@ from swarmproof.core.redaction.logs import quote_output
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.options import Option
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import _QUIET_FROM_S, _QUIET_UNTIL_S
+from swarmproof.records.run.faults import QUIET_FROM_S, QUIET_UNTIL_S
 from swarmproof.targets.base import Member
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import Guard
@@ -146,7 +146,7 @@ class UserCommand(Fault):
         shell: ChildProcess = injection.memory["left"]
         if "heal" in injection.options or injection.heal_after_s is not None:
             if len(shell.pids()) <= 1:
-                injection.figures[_QUIET_FROM_S] = _elapsed_s(injection)
+                injection.figures[QUIET_FROM_S] = _elapsed_s(injection)
             return
         while len(shell.pids()) > 1:
             if injection.healing.wait(CHECK_AGAIN_S):
@@ -156,7 +156,7 @@ class UserCommand(Fault):
         if any(target.members for target in injection.targets):
             injection.healing.wait(DIES_WITHIN_S)
         if injection.exited:
-            injection.figures[_QUIET_FROM_S] = round(over_ns / 1e9 - injection.memory["began"], 4)
+            injection.figures[QUIET_FROM_S] = round(over_ns / 1e9 - injection.memory["began"], 4)
             while any(member.process.pid is None for member in tuple(injection.exited)):
                 if injection.healing.wait(CHECK_AGAIN_S):
                     return
@@ -167,8 +167,8 @@ class UserCommand(Fault):
         left: ChildProcess | None = injection.memory.get("left")
         if left is not None:
             left.kill()
-        if _QUIET_FROM_S in injection.figures:
-            injection.figures[_QUIET_UNTIL_S] = _elapsed_s(injection)
+        if QUIET_FROM_S in injection.figures:
+            injection.figures[QUIET_UNTIL_S] = _elapsed_s(injection)
         if "heal" not in injection.options or not injection.memory.get("began"):
             return ""
         commands, heal, script = _commands(injection), injection.options["heal"], injection.memory["texts"]["heal"]

@@ -8,9 +8,9 @@ from typing import Any, Final, TypeVar
 
 from swarmproof.faults.options import Option, read_yes
 from swarmproof.records.periods import parse_duration_s, show_s
-from swarmproof.targets.command_lines import _words, split_commands
+from swarmproof.targets.command_lines import split_commands, words
 from swarmproof.targets.rollouts import MIGRATE_WITHIN_S, Version, shown_command
-from swarmproof.targets.tables import _environment
+from swarmproof.targets.tables import environment
 
 #: Requests are counted by the second, so a shorter period might not show whether the new version works.
 MIN_ROLLBACK_AFTER_S: Final = 2.0
@@ -33,7 +33,7 @@ class _PlanOption(Option[T_co]):
 def _encode_env(value: object) -> str:
     if not isinstance(value, dict) or not value or not all(isinstance(one, str) for one in value.values()):
         raise ValueError('expected a table of strings, such as { VERSION = "2" }')
-    return json.dumps(_environment(value), ensure_ascii=False)
+    return json.dumps(environment(value), ensure_ascii=False)
 
 
 def _encode_migration(value: object) -> str:
@@ -63,7 +63,7 @@ def _read_hold_s(text: str) -> float:
 NEW_COMMAND: Final = _PlanOption(
     "command",
     shlex.split,
-    lambda value: shlex.join(_words(value)),
+    lambda value: shlex.join(words(value)),
     lambda words: f"`{shown_command(words)}`",
     example="'./app-2 {port}'",
     types=(str, list),

@@ -67,11 +67,11 @@ class HttpEffect:
     def _read(self, *, ends: bool = False) -> HttpCounts:
         self._counts = counts = self._control._count_rule(self._injection.owner, ends=ends)
         self._injection.figures |= {
-            records._HTTP_STATUS: self.rule.status,
-            records._HTTP_ANSWERED: counts.answered,
-            records._HTTP_REPLACED: counts.replaced,
-            records._HTTP_UNSAFE: counts.unsafe,
-            records._HTTP_PASSED: counts.passed,
-            records._HTTP_UNPARSED_BYTES: sum(counts.unparsed.values()),
+            records.HTTP_STATUS: self.rule.status,
+            records.HTTP_ANSWERED: counts.answered,
+            records.HTTP_REPLACED: counts.replaced,
+            records.HTTP_UNSAFE: counts.unsafe,
+            records.HTTP_PASSED: counts.passed,
+            records.HTTP_UNPARSED_BYTES: sum(counts.unparsed.values()),
         }
         return counts

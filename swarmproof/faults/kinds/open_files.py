@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.listing import and_more
 from swarmproof.faults.fault import Injection
-from swarmproof.records.run.faults import _FILES_ELSEWHERE
+from swarmproof.records.run.faults import FILES_ELSEWHERE
 from swarmproof.targets.base import Member
 
 #: Regular files in these folders are memory or kernel interfaces, and survive no power failure.
@@ -43,7 +43,7 @@ def files_of(member: Member, injection: Injection) -> OpenFiles:
         output = before.output | now.output
         known[member] = OpenFiles(output) if is_built_in else OpenFiles(output, elsewhere, now.inside)
     if count := sum(len(files.elsewhere) for files in known.values()):
-        injection.figures[_FILES_ELSEWHERE] = count
+        injection.figures[FILES_ELSEWHERE] = count
     return known.get(member, OpenFiles())
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from signal import Signals
 from typing import ClassVar
 
-from swarmproof.faults.fault import Fault, Injection, NoEffect, _Unreached, names_of, not_running
+from swarmproof.faults.fault import Fault, Injection, NoEffect, Unreached, names_of, not_running
 from swarmproof.faults.kinds.deploy_options import DEPLOY_OPTIONS, ROLLBACK_AFTER
 from swarmproof.faults.kinds.deployment import Deployment
 from swarmproof.faults.kinds.processes import EXIT_WITHIN, SIGNAL, EndsTheProcess, signal_for
@@ -77,7 +77,7 @@ class _ToMainProcess(EndsTheProcess):
         """For a node that kept running. Errors: NoEffect if only its start script is known to have had the signal."""
         servers = injection.memory.get("wrapped", {}).get(member)
         if servers and not injection.is_abandoned() and servers == _wrapped_servers(member):
-            raise _Unreached(
+            raise Unreached(
                 f"the main process of {member.name} is not its server, and nothing shows that it passed "
                 f"{signal_for(injection, member).name} on; start the server with `exec`"
             )
@@ -93,7 +93,7 @@ class _ToMainProcess(EndsTheProcess):
                 return False
         member.process.wait_until_reported()
         if survives(member):
-            raise _Unreached(f"{member.name} exited, but {super().why_unseen(injection)}")
+            raise Unreached(f"{member.name} exited, but {super().why_unseen(injection)}")
         return True
 
     def _should_exit(self, injection: Injection, member: Member) -> bool:

@@ -12,12 +12,12 @@ from contextlib import suppress
 from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import Fault, Injection, NoEffect, _Unreached
+from swarmproof.faults.fault import Fault, Injection, NoEffect, Unreached
 from swarmproof.faults.kinds.commands import DIES_WITHIN_S
 from swarmproof.faults.kinds.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
 from swarmproof.faults.kinds.sources import FROM
 from swarmproof.faults.scheduling.probe import Probe
-from swarmproof.faults.scheduling.triggers import _hides_commits, await_commits
+from swarmproof.faults.scheduling.triggers import await_commits, hides_commits
 from swarmproof.records.periods import show_s
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.targets.base import Member
@@ -96,7 +96,7 @@ class ActiveFault:
                 self._fault.follow(self._injection)
             self._wait_for_heal_time()
         except (Exception, SystemExit) as error:  # even after a bug in the fault, it must be healed
-            self.record.took_effect &= not isinstance(error, _Unreached)
+            self.record.took_effect &= not isinstance(error, Unreached)
             self.record.error = _message(self.record.kind, error)
             self._say(f"{self._describe()}: {self.record.error}")
         finally:
@@ -161,7 +161,7 @@ class ActiveFault:
                 record.why += f"; {waited}"
                 self._say(f"the {record.kind} was delayed so that it would interrupt writes: {waited}")
         record.before = cluster_state(self.choice.cluster)
-        if self._fault.is_deadly and _hides_commits(self.choice.cluster):
+        if self._fault.is_deadly and hides_commits(self.choice.cluster):
             record.before["hides_commits"] = True
         record.requested_ns = time.monotonic_ns()
         if self._load_start_ns is not None:

@@ -73,13 +73,13 @@ class Resumption:
 
     def is_pending(self, cluster: ClusterTarget | None) -> bool:
         """Whether nothing has succeeded since the first call. Users that were never served are not waited for."""
-        if not _hides_commits(cluster):
+        if not hides_commits(cluster):
             return False
         before, since = self._first = self._first or (self._successes(), time.monotonic())
         return 0 < before == self._successes() and time.monotonic() < since + self._within_s
 
 
-def _hides_commits(cluster: ClusterTarget | None) -> bool:
+def hides_commits(cluster: ClusterTarget | None) -> bool:
     """Whether it has a leader that does not report its position, so that a kill cannot wait for a commit."""
     leader = cluster.leader() if cluster else None
     status = cluster.watch.status(leader.node) if cluster and cluster.watch and leader else None

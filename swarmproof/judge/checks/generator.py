@@ -14,7 +14,7 @@ from swarmproof.judge.observations.rules import (
     UNFINISHED_RUN,
 )
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
-from swarmproof.records.measurements.evidence import _LATE_UNMEASURED
+from swarmproof.records.measurements.evidence import LATE_UNMEASURED
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
@@ -108,7 +108,7 @@ def _of_tasks(case: "Case") -> Iterator[str]:
         yield f"{grouped(unissued)} tasks were due and had no free user when the load ended"
     if (load.tasks_without_request or 0) >= issued:
         yield f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
-    elif case.latency is not None and (late := case.latency.evidence.activity[_LATE_UNMEASURED].total()):
+    elif case.latency is not None and (late := case.latency.evidence.activity[LATE_UNMEASURED].total()):
         yield f"{grouped(late)} tasks started late in a user class that reported no request"
 
 

@@ -9,9 +9,9 @@ from swarmproof.judge.checks.consistency import beside_keys
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped
-from swarmproof.records.histories.ledgers import _STALLED_LEDGER, LEDGER
+from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.invariants import _BLIND, _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE, HELD, VIOLATED
+from swarmproof.records.run.invariants import BLIND, HELD, UNTESTED_INVARIANTS, VIOLATED, WORKER_ONLY_STATE
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import InvariantOutcome
@@ -35,7 +35,7 @@ def _stalled_ledgers(case: Case) -> list[str]:
         return []
     accounting = Accounting(case)
     observed = (one for check in beside_keys.checks(case, LEDGER) for one in check.observations)
-    return [one.subject for one in observed if one.kind == _STALLED_LEDGER and not accounting.explanation(one)]
+    return [one.subject for one in observed if one.kind == STALLED_LEDGER and not accounting.explanation(one)]
 
 
 def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
@@ -54,7 +54,7 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     title = check.evidence["invariant"]
     if stalled:
         text = f"the invariant {title!r} was not put to the test: the writes of {stalled[0]} did not take effect"
-        return replace(check, observations=(Observation(_UNTESTED_INVARIANTS, title, text),))
+        return replace(check, observations=(Observation(UNTESTED_INVARIANTS, title, text),))
     if not failing:
         return check
     if len(failing) < len(tried) or changes_keys.any() or (activity.changes & activity.is_ok).any():
@@ -68,7 +68,7 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
         f"the invariant {title!r} was not put to the test: no {'write' if writes else 'request'} succeeded "
         f"({failed} {how}, such as {failing[0]})"
     )
-    return replace(check, observations=(Observation(_UNTESTED_INVARIANTS, title, text),))
+    return replace(check, observations=(Observation(UNTESTED_INVARIANTS, title, text),))
 
 
 def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
@@ -79,12 +79,12 @@ def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
         omitted = (f"the invariant {title!r} on other instances: {message}",) if message else ()
         text = f"the invariant {title!r} held after the load"
         return Check(name, VALID, text, evidence, examined=examined, not_checked=omitted)
-    if entry.outcome == _BLIND:
+    if entry.outcome == BLIND:
         text = (
             f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed; "
             "run without workers, or ask the application or a Ledger instead"
         )
-        return Check(name, UNKNOWN, text, evidence, observations=(Observation(_WORKER_ONLY_STATE, title, text),))
+        return Check(name, UNKNOWN, text, evidence, observations=(Observation(WORKER_ONLY_STATE, title, text),))
     if entry.outcome != VIOLATED:
         return Check(name, UNKNOWN, f"the invariant {title!r} could not be checked: {message}", evidence)
     sentence = f"the invariant {title!r} is violated: {message}"

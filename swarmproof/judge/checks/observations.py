@@ -24,7 +24,7 @@ _MOST: Final = 0.5
 
 def check(case: Case) -> Check | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
-    observations = (*(one for one in case.observations if one.kind not in services.KINDS), *_failed_requests(case))
+    observations = (*(one for one in case.observations if one.kind not in services.KINDS), *failed_requests(case))
     observations += (*(unanswered(case, case.latency) if case.latency else ()), *_unused_tolerances(case))
     if not observations:
         return None
@@ -42,7 +42,7 @@ def _unused_tolerances(case: Case) -> tuple[Observation, ...]:
     return tuple(Observation(UNUSED_TOLERANCE, "", clause) for clause in clauses)
 
 
-def _failed_requests(case: Case) -> Iterator[Observation]:
+def failed_requests(case: Case) -> Iterator[Observation]:
     """Count the failed requests that no fault, `fail_ratio` threshold or tolerance for their name accounts for."""
     if case.latency is None:
         return

@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 import numpy as np
 
-from swarmproof.judge.data.unwritten_values import _ends
+from swarmproof.judge.data.unwritten_values import reachable_ends
 from swarmproof.judge.history import APPEND, DELETE, NEVER, NONE, PUT, STATUS_FAIL, STATUS_OK, History, Ints, as_bytes
 
 
@@ -50,4 +50,4 @@ def _is_explained(history: History, row: int, writes: Ints) -> bool:
     if (value := history.values[int(history.before[row])]) is None or (text := as_bytes(value)) in parts:
         return True
     may_be_joined = bool((history.kind[writes] == APPEND).any()) and len(text) <= sum(map(len, parts))
-    return may_be_joined and len(text) in _ends(text, set(parts))
+    return may_be_joined and len(text) in reachable_ends(text, set(parts))

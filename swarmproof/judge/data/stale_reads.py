@@ -219,7 +219,7 @@ def _common(one: bytes, other: bytes) -> int:
 # -- by time alone ---------------------------------------------------------------------------------------------------
 
 
-def _overwritten_reads(history: History, rows: Ints) -> list[tuple[int, int]]:
+def overwritten_reads(history: History, rows: Ints) -> list[tuple[int, int]]:
     """Return (read, newer) for the stale reads among the rows of one key that has only puts. Values may repeat.
 
     `newer` is the first acknowledged put that began after every put of the value that was read had taken effect.

@@ -37,18 +37,18 @@ def _of_key(history: History, key: int, rows: Ints) -> Finding | None:
     for row, text in sorted(read.items(), key=lambda one: -len(one[1])):
         if text in written or any(len(text) in ends and whole.startswith(text) for whole, ends in explained):
             continue
-        ends = _ends(text, written) if lists else set()
+        ends = reachable_ends(text, written) if lists else set()
         if len(text) in ends:
             explained.append((text, ends))
             continue
         for part, writer in refused.items():
-            if text == part or (lists and len(text) in _ends(text, {*written, part})):
+            if text == part or (lists and len(text) in reachable_ends(text, {*written, part})):
                 return Finding(key, ABORTED, (row, writer))
         return Finding(key, PHANTOM, (row,))
     return None
 
 
-def _ends(text: bytes, parts: Collection[bytes]) -> set[int]:
+def reachable_ends(text: bytes, parts: Collection[bytes]) -> set[int]:
     """The places up to which `text` can be made of `parts`, one after another."""
     lengths = sorted({len(part) for part in parts if part})
     ends: set[int] = set()

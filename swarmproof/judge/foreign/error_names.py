@@ -14,7 +14,7 @@ COMPARED: Final = re.compile(
 ABSENT: Final = re.compile(r"key-does-not-exist|key-not-found|no-such-key")
 EMPTY: Final = re.compile(r"(the-)?(queue-)?((is|was)-)?empty(-queue)?")
 #: An acquire found the lock with another client.
-_TAKEN: Final = re.compile(r"(the-)?(lock-)?(is-)?(already-)?(taken|held|locked|busy)|not-acquired")
+TAKEN: Final = re.compile(r"(the-)?(lock-)?(is-)?(already-)?(taken|held|locked|busy)|not-acquired")
 
 _WORD: Final = re.compile(r"[A-Z]?[a-z]+|[A-Z]+")
 

@@ -11,7 +11,7 @@ from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.observations.rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
-from swarmproof.judge.verdict import _SEVERITY, INVALID, UNKNOWN, Check, _Ruling
+from swarmproof.judge.verdict import INVALID, SEVERITY, UNKNOWN, Check, Ruling
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import RESTART, UNHEALTHY
@@ -90,7 +90,7 @@ class Accounting:
                 return f"the tolerance {tolerance}"
         return ""
 
-    def rule_on(self, observations: Iterable[Observation]) -> list[_Ruling]:
+    def rule_on(self, observations: Iterable[Observation]) -> list[Ruling]:
         """Return the rulings, the most severe first. Like observations with the same explanation are merged."""
         groups: dict[tuple[str, str, str, str], list[Observation]] = {}
         for one in observations:
@@ -98,10 +98,10 @@ class Accounting:
         rulings = [self._ruling(group, key[-1]) for key, group in groups.items()]
         return sorted(rulings, key=lambda ruling: _WORST_FIRST.index(ruling.effect))
 
-    def _ruling(self, group: Sequence[Observation], explanation: str) -> _Ruling:
+    def _ruling(self, group: Sequence[Observation], explanation: str) -> Ruling:
         first, rule = group[0], RULES.get(group[0].kind, DEFAULT_RULE)
         times = [at for one in group for at in (one.from_ns, one.to_ns) if at is not None]
-        return _Ruling(
+        return Ruling(
             first.kind,
             first.subject,
             first.text,
@@ -122,11 +122,11 @@ class Accounting:
         worst = rulings[0].effect
         if worst not in (INVALID, UNKNOWN):
             return check
-        if _SEVERITY[worst] <= _SEVERITY[check.verdict]:
+        if SEVERITY[worst] <= SEVERITY[check.verdict]:
             return check
         return replace(check, verdict=worst, reason=describe([one for one in rulings if one.effect == worst]))
 
 
-def describe(rulings: Sequence[_Ruling]) -> str:
+def describe(rulings: Sequence[Ruling]) -> str:
     """Return the first few rulings as the reason of a check."""
     return some_clauses([ruling.sentence for ruling in rulings], _NAMED)

@@ -12,7 +12,7 @@ from swarmproof.records.histories import ledgers
 from swarmproof.records.histories import resource_notes as resources
 from swarmproof.records.run import load_kinds as load
 from swarmproof.records.run import service_kinds as services
-from swarmproof.records.run.invariants import _UNTESTED_INVARIANTS, _WORKER_ONLY_STATE
+from swarmproof.records.run.invariants import UNTESTED_INVARIANTS, WORKER_ONLY_STATE
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 
 #: The effect of an observation that leaves the verdict alone, and is printed beside it.
@@ -177,43 +177,43 @@ RULES: Final[dict[str, Rule]] = {
     load.UNTIMED_EVENTS: Rule("For half of the load or more, only events without a response time succeeded", NOTED),
     load.SLOW_STOP: Rule("Stopping the users took over 10 s longer than `--stop-timeout`", NOTED),
     # Final reads.
-    ledgers._VANISHED_WRITES: Rule(
+    ledgers.VANISHED_WRITES: Rule(
         "A final read lacked a required write, edit or deletion that an earlier one had shown",
         INVALID,
         tolerances=("stale",),
     ),
-    ledgers._DISAGREEING_READS: Rule(
+    ledgers.DISAGREEING_READS: Rule(
         "A duplicate or an unacknowledged write was in some final reads only", UNKNOWN, tolerances=("stale",)
     ),
-    ledgers._STALE_READS: Rule(
+    ledgers.STALE_ENTRY_READS: Rule(
         "A read that was passed to `saw` lacked an edit that had been acknowledged", INVALID, tolerances=("stale",)
     ),
-    ledgers._STALE_RESPONSES: Rule("The same, in a response that a `Resource` observed", NOTED, tolerances=("stale",)),
-    ledgers._UNSEEN_EDITS: Rule(
+    ledgers.STALE_RESPONSES: Rule("The same, in a response that a `Resource` observed", NOTED, tolerances=("stale",)),
+    ledgers.UNSEEN_EDITS: Rule(
         "The same, and no such edit ever appeared before its object was deleted", UNKNOWN, tolerances=("stale",)
     ),
-    ledgers._LATE_ENTRIES: Rule(
+    ledgers.LATE_ENTRIES: Rule(
         "Outside the faults, a read lacked a write that was older than `within`, and arrived later",
         INVALID,
         tolerances=("late", "stale", OVERLOAD),
     ),
-    ledgers._ORPHAN_ENTRIES: Rule(
+    ledgers.ORPHAN_ENTRIES: Rule(
         "A ledger has an entry that the ledger it `follows` lacks", INVALID, tolerances=("orphans",)
     ),
-    ledgers._REFUSED_ENTRIES: Rule("A refused write exists", INVALID),
-    ledgers._UNWRITTEN_ENTRIES: Rule("A list has a ref of this test's series that no write used", UNKNOWN),
-    ledgers._ALTERED_ENTRIES: Rule(
+    ledgers.REFUSED_ENTRIES: Rule("A refused write exists", INVALID),
+    ledgers.UNWRITTEN_ENTRIES: Rule("A list has a ref of this test's series that no write used", UNKNOWN),
+    ledgers.ALTERED_ENTRIES: Rule(
         "A list has a value that resembles this test's refs, such as a shortened one", NOTED, tolerances=("altered",)
     ),
-    ledgers._UNDECIDED_WRITES: Rule(
+    ledgers.UNDECIDED_WRITES: Rule(
         "Only the script can know whether a missing write was acknowledged, or an existing one refused", UNKNOWN
     ),
-    ledgers._INDETERMINATE_WRITES: Rule(
+    ledgers.INDETERMINATE_WRITES: Rule(
         "Writes were indeterminate outside the faults",
         NOTED,
         tolerances=("indeterminate", "failures", "outages", OVERLOAD),
     ),
-    ledgers._STALLED_LEDGER: Rule(
+    ledgers.STALLED_LEDGER: Rule(
         "Most writes of a ledger, or all from some point on, were neither acknowledged, refused nor found",
         UNKNOWN,
         tolerances=("indeterminate", "unrecovered", OVERLOAD),
@@ -236,10 +236,10 @@ RULES: Final[dict[str, Rule]] = {
         tolerances=("unchecked",),
     ),
     resources.UNTRIED_RACE: Rule("Too few pairs of a race counted", UNKNOWN, False, ("untried-race",), True),
-    _UNTESTED_INVARIANTS: Rule(
+    UNTESTED_INVARIANTS: Rule(
         "An invariant held, but every write failed or a ledger stalled", UNKNOWN, tolerances=("refusals",)
     ),
-    _WORKER_ONLY_STATE: Rule("An invariant reads a variable that only workers have changed", UNKNOWN),
+    WORKER_ONLY_STATE: Rule("An invariant reads a variable that only workers have changed", UNKNOWN),
     DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),
     INCOMPLETE_FINAL_STATE: Rule("A node was late for the final reads or missed some that the claim can spare", NOTED),
     # Records.

@@ -87,7 +87,7 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
         fault.figures |= {name: value for name, value in figures.items() if value is not None}
         fault.not_recovered = attributed.unrecovered
         append_fault(run, fault)
-    costs = _Costs(facts, history, latency)
+    costs = CostRows(facts, history, latency)
     faults = [impact.fault for impact in impacts]
     rows = [
         costs.of(impact.fault, faults[place + 1 :], direct[place]) | {PERIODS: periods_cell(impact.downtime)}
@@ -121,7 +121,7 @@ def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:
     """Return the time from a fault until the users' writes were acknowledged again, if the history shows it."""
     fault, figures = impact.fault, impact.fault.figures
     if figures.get("probe_ack_s") is not None:
-        until_ns = _gap_begins_by_ns(fault)
+        until_ns = gap_begins_by_ns(fault)
     elif impact.recovery_s and any(map(history.covers, impact.outages)):
         # No probe ran. A command takes effect at an unknown moment, so the whole outage is searched,
         # but a gap that begins after the election is a second outage.
@@ -133,7 +133,7 @@ def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:
     return None if first_ns is None else as_seconds(first_ns - fault.requested_ns)
 
 
-def _gap_begins_by_ns(fault: FaultRecord) -> int:
+def gap_begins_by_ns(fault: FaultRecord) -> int:
     """Return the latest time at which a reply can arrive that was sent before the fault took effect."""
     exited_ns = fault.requested_ns + int((fault.figures.get("exit_s") or 0) * NS_PER_S)
     return max(fault.effect_ns or 0, exited_ns) + GAP_NS
@@ -146,7 +146,7 @@ def _facts_of(run: RunDirectory) -> dict[str, Any]:
         return {}
 
 
-class _Costs:
+class CostRows:
     """Makes the rows of outages.csv from a run's run.json, history and latencies. Ask for the faults in order."""
 
     def __init__(self, facts: dict[str, Any], history: UserHistory, latency: LatencyStore) -> None:

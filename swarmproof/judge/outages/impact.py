@@ -146,7 +146,7 @@ def impacts_of(
     info = RunInfo.from_json(facts)
     bound_s = _bound_s(info)
     if incidents is None:
-        incidents = _incidents_of(latency, facts, end_s, pause)
+        incidents = incidents_of(latency, facts, end_s, pause)
     silences = [one for one in incidents if _is_silent_outage(one, impacts)]
     users = math.inf if info.load.users is None else info.load.users
     windows = [_window_of(impact, bound_s) for impact in impacts]
@@ -203,11 +203,11 @@ def _down_periods(impacts: Sequence[Impact], end_s: float) -> list[tuple[Impact,
     return [
         (impact, down)
         for impact, limit_s in zip(impacts, limits, strict=True)
-        if not _only_slows(impact.fault) and (down := blackouts_module.down_period(impact.fault, limit_s))
+        if not only_slows(impact.fault) and (down := blackouts_module.down_period(impact.fault, limit_s))
     ]
 
 
-def _incidents_of(
+def incidents_of(
     latency: LatencyStore,
     facts: Mapping[str, Any],
     end_s: float | None = None,
@@ -218,14 +218,12 @@ def _incidents_of(
     return find_incidents(latency, info.load, _bound_s(info), latency.span().end_s if end_s is None else end_s, pause)
 
 
-def _unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
-    """Return the outages and remarkable silences among `_beside_faults`."""
-    return [one for one in _beside_faults(incidents, impacts, facts) if not one.is_suspicion]
+def unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
+    """Return the outages and remarkable silences among `beside_faults`."""
+    return [one for one in beside_faults(incidents, impacts, facts) if not one.is_suspicion]
 
 
-def _beside_faults(
-    incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]
-) -> list[Incident]:
+def beside_faults(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
     """Return the incidents that are no part of a fault's impact, without unremarkable silences and cold starts."""
     info = RunInfo.from_json(facts)
     bound_s, warm_s = _bound_s(info), (info.load.warm_up_end_ns or 0) / NS_PER_S
@@ -233,7 +231,7 @@ def _beside_faults(
     def is_covered(incident: Incident, impact: Impact) -> bool:
         if incident.begin_s < impact.first - 1 or incident.begin_s >= impact.stop:
             return False
-        is_slowed = _only_slows(impact.fault) and incident.end_s <= impact.healed_s + bound_s
+        is_slowed = only_slows(impact.fault) and incident.end_s <= impact.healed_s + bound_s
         if incident.name in (RARE_NAMES, ALL_NAMES) or (incident.is_suspicion and incident.has_ended):
             periods = joined(period for outage in impact.outages.values() for period in outage.periods)
             return is_slowed or any(incident.lies_within(*period) for period in periods)
@@ -269,7 +267,7 @@ def _is_silent_outage(incident: Incident, impacts: Sequence[Impact]) -> bool:
     return any(
         impact.first - 1 <= incident.begin_s <= (impact.injected_s if incident.is_doubtful else impact.healed_s) + 1
         and (incident.is_remarkable or not incident.is_doubtful or incident.is_total)
-        and not (incident.is_doubtful and _only_slows(impact.fault))
+        and not (incident.is_doubtful and only_slows(impact.fault))
         for impact in impacts
     )
 
@@ -292,7 +290,7 @@ def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s
         deadline_s = impact.healed_s + bound_s
         if stall.end_s <= impact.begin_s or stall.begin_s >= min(impact.stop, deadline_s):
             continue
-        if stall.proof is Proof.SUSPECT or (stall.has_ended and _only_slows(impact.fault)):
+        if stall.proof is Proof.SUSPECT or (stall.has_ended and only_slows(impact.fault)):
             return
         outage = impact.outages.setdefault(name, Outage(State.WORKS, 0, []))
         period = max(stall.begin_s, impact.begin_s), stall.end_s
@@ -309,10 +307,10 @@ def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s
 
 def _window_of(impact: Impact, bound_s: float) -> Window:
     times = impact.first, impact.stop, impact.begin_s, impact.injected_s, impact.healed_s
-    return Window(*times, bound_s, is_slowed=_only_slows(impact.fault), is_rolling=impact.fault.kind in IN_TURN)
+    return Window(*times, bound_s, is_slowed=only_slows(impact.fault), is_rolling=impact.fault.kind in IN_TURN)
 
 
-def _only_slows(fault: FaultRecord) -> bool:
+def only_slows(fault: FaultRecord) -> bool:
     """Whether a fault is meant to delay requests, and caused no election."""
     if fault.figures.get("new_leader_s") is not None:
         return False

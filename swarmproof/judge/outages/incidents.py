@@ -22,7 +22,7 @@ from swarmproof.judge.outages.stalls import Proof, find_stalls
 from swarmproof.judge.outages.symptoms import Trouble
 from swarmproof.judge.outages.witnesses import Finding, finding_of
 from swarmproof.records.measurements.latency import OK, LatencyStore
-from swarmproof.records.measurements.request_names import _VARIABLE, is_folded
+from swarmproof.records.measurements.request_names import VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.steps import tracked
@@ -188,7 +188,7 @@ def _subjects(latency: LatencyStore) -> dict[str, list[str]]:
     """Return the names of each timeline. A name with an id in it has too few requests to show an outage by itself."""
     examined = (name for name in request_names(latency) if not name.startswith(_ATTACKS))
     counts = {name: sum(latency.outcomes(name)[:3]) for name in examined}
-    shapes = {name: _VARIABLE.sub("*", name) for name, count in counts.items() if count < _BUSY}
+    shapes = {name: VARIABLE.sub("*", name) for name, count in counts.items() if count < _BUSY}
     alike = Counter(shapes.values())
     one_offs = sum(count <= _ONE_OFF for count in counts.values())
     families: dict[str, list[str]] = defaultdict(list)

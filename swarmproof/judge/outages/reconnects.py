@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import NamedTuple
 
-from swarmproof.records.measurements.evidence import _CONNECTS, DATAGRAM_CONNECTS
+from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, SETUP_NOT_REPEATED, SETUP_REMEDY
@@ -70,7 +70,7 @@ class Reconnects:
         if self._rows:
             return not self._attempts(OK, since_s)
         # Only Python's sockets are seen, and a datagram socket outlives its server.
-        dials, of_datagrams = (+self._evidence.activity[key] for key in (_CONNECTS, DATAGRAM_CONNECTS))
+        dials, of_datagrams = (+self._evidence.activity[key] for key in (CONNECTS, DATAGRAM_CONNECTS))
         return dials.total() > of_datagrams.total() and not any(int(since_s) <= at_s < self._stop for at_s in dials)
 
     def _lacked_setup(self, since_s: float) -> bool:

@@ -22,14 +22,14 @@ from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUES
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.symptoms import MIN_FAILURES
 from swarmproof.records.measurements.evidence import (
-    _CONNECTS,
-    _USERS_ASLEEP,
-    _USERS_ENDED,
-    _USERS_QUIET,
-    _USERS_STARTED,
+    CONNECTS,
+    USERS_ASLEEP,
+    USERS_ENDED,
+    USERS_QUIET,
+    USERS_STARTED,
 )
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.request_names import _NOT_DONE
+from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
 from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.records.rates import Stages, parse_stages, rate_at
 from swarmproof.records.run.load_info import LoadInfo
@@ -80,7 +80,7 @@ class Surroundings:
     def __init__(self, latency: LatencyStore, load: LoadInfo, end_s: float) -> None:
         self._latency, self._load, self._end_s = latency, load, end_s
         self._activity = latency.evidence.activity
-        self._users = max(load.users or 0, self._activity[_USERS_STARTED].total())
+        self._users = max(load.users or 0, self._activity[USERS_STARTED].total())
         self._flowing = latency.evidence.streams.flowing_seconds()
         self._first_seconds: dict[str, int] = {}
         self._stages: Stages = ()
@@ -123,7 +123,7 @@ class Surroundings:
             return Cause.SCRIPT, ""
         if self._kept_connecting(gap):
             return Cause.CONNECTING, ""
-        if self._count(_USERS_ENDED, gap.after - 1, gap.after + 4) or (gap.is_final and load.used_up_feeds):
+        if self._count(USERS_ENDED, gap.after - 1, gap.after + 4) or (gap.is_final and load.used_up_feeds):
             return Cause.SCRIPT, ""
         if failing := next(self._failing_instead(names, gap), names[0] if gap.follows_failures else ""):
             return Cause.FAILING, failing
@@ -139,9 +139,9 @@ class Surroundings:
         """Return the request of the same type that the server answered as not done in most of the gap, or ""."""
         seconds = range(gap.after + 1, gap.before)
         for other in self._others([name]):
-            is_related = other.endswith(f" {_NOT_DONE}") and other.partition(" ")[0] == name.partition(" ")[0]
+            is_related = other.endswith(f" {NOT_DONE_SUFFIX}") and other.partition(" ")[0] == name.partition(" ")[0]
             if is_related and 2 * sum(at_s in seconds for at_s in self._latency.seconds(other)) > len(seconds):
-                return other.removesuffix(f" {_NOT_DONE}")
+                return other.removesuffix(f" {NOT_DONE_SUFFIX}")
         return ""
 
     def is_total(self, gap: Gap) -> bool:
@@ -165,17 +165,17 @@ class Surroundings:
     def users_stopped(self, at_s: int) -> bool:
         """Whether users ended, or the script ended the load, right after this second and before the run time."""
         if self._end_s - at_s > RELAPSE_S:
-            return self._count(_USERS_ENDED, at_s, at_s + RELAPSE_S) > 0
+            return self._count(USERS_ENDED, at_s, at_s + RELAPSE_S) > 0
         stopped_s = (self._latency.end_ns or 0) / NS_PER_S
         return bool(self._load.ended_by_script) or stopped_s - self._latency.span().end_s > 1
 
     def _users_slept(self, names: Sequence[str], gap: Gap) -> bool:
         """Whether more users slept than before the gap, and no other user may have waited for a response."""
         first, since = gap.after + 2, max(gap.after - _RECENT_S, int(self._latency.span().begin_s))
-        asleep = self._count(_USERS_ASLEEP, first, gap.before)
-        if not asleep or asleep < self._count(_USERS_QUIET, first, gap.before):
+        asleep = self._count(USERS_ASLEEP, first, gap.before)
+        if not asleep or asleep < self._count(USERS_QUIET, first, gap.before):
             return False
-        earlier = self._count(_USERS_ASLEEP, since, gap.after + 1) / max(gap.after + 1 - since, 1)
+        earlier = self._count(USERS_ASLEEP, since, gap.after + 1) / max(gap.after + 1 - since, 1)
         related = [*names, *filter(self._latency.evidence.is_connection_attempt, self._others(names))]
         has_failed = any(any(self._latency.outcomes(name, gap.after + 1, gap.before)[1:3]) for name in related)
         return asleep / (gap.before - first) > earlier and all(map(self.reports_failures, names)) and not has_failed
@@ -191,7 +191,7 @@ class Surroundings:
     @cached_property
     def _seconds_without_users(self) -> set[int]:
         """The seconds in which all users that had started had ended, as in the pause of a load shape."""
-        started, ended = self._activity[_USERS_STARTED], self._activity[_USERS_ENDED]
+        started, ended = self._activity[USERS_STARTED], self._activity[USERS_ENDED]
         seconds = range(min(started, default=int(self._end_s) + 1), int(self._end_s) + 1)
         running = accumulate(started[at_s] - ended[at_s] for at_s in seconds)
         return {at_s for at_s, users in zip(seconds, running, strict=True) if users <= 0}
@@ -205,7 +205,7 @@ class Surroundings:
 
     def _kept_connecting(self, gap: Gap) -> bool:
         with_users = (at_s for at_s in range(gap.after + 2, gap.before) if at_s not in self._seconds_without_users)
-        attempts = [self._activity[_CONNECTS][at_s] for at_s in with_users]
+        attempts = [self._activity[CONNECTS][at_s] for at_s in with_users]
         seconds = sum(map(bool, attempts))
         return seconds >= max(2, len(attempts) / 3) and sum(attempts) >= MIN_FAILURES and self.is_total(gap)
 
@@ -243,7 +243,7 @@ class Surroundings:
 
     def _ramp_ended(self, gap: Gap) -> bool:
         """Whether the last users started as the name ceased: `on_start` may send it many times."""
-        return max(self._activity[_USERS_STARTED], default=0) >= gap.after - 1
+        return max(self._activity[USERS_STARTED], default=0) >= gap.after - 1
 
     def _others_took_over(self, names: Sequence[str], gap: Gap) -> bool:
         """Whether names that had been idle succeeded in the gap, and no rare task can account for that."""

@@ -11,7 +11,7 @@ from typing import Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.traffic.reach import LATE_NS
 from swarmproof.records.run.deploys import MIGRATION, Period
-from swarmproof.records.run.faults import _QUIET_FROM_S, _QUIET_UNTIL_S, FaultRecord
+from swarmproof.records.run.faults import QUIET_FROM_S, QUIET_UNTIL_S, FaultRecord
 from swarmproof.records.run.traffic import LOAD, Burst, Flow, Traffic
 
 #: With less time between the commands, the absence of traffic shows nothing.
@@ -54,9 +54,9 @@ def _periods_of(fault: FaultRecord, end_ns: int) -> Iterator[Period]:
     if fault.kind != "command" or not fault.chosen:
         return
     begin_ns, healed_ns = fault.requested_ns, fault.healed_ns or end_ns
-    if (quiet_s := fault.figures.get(_QUIET_FROM_S)) is None:
+    if (quiet_s := fault.figures.get(QUIET_FROM_S)) is None:
         yield begin_ns, healed_ns
         return
     yield begin_ns, begin_ns + int(quiet_s * NS_PER_S)
-    if (until_s := fault.figures.get(_QUIET_UNTIL_S)) is not None:
+    if (until_s := fault.figures.get(QUIET_UNTIL_S)) is not None:
         yield begin_ns + int(until_s * NS_PER_S), healed_ns

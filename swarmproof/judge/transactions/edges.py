@@ -31,7 +31,7 @@ NEXT: Final = 6
 KINDS: Final = ("ww", "wr", "rw", "session", "joint", "realtime", "ww")
 
 #: Of so many unread appends to one key each can follow from any other; of more, only from those beside it.
-_NEIGHBOURS: Final = 32
+NEIGHBOURS: Final = 32
 
 
 @dataclass(slots=True)
@@ -133,7 +133,7 @@ class _Unread:
         # Through the joint it would come before itself: such a one leads to its neighbours directly.
         source, at, joint = source[own], at[own], self.joint[key[own]]
         first, count = self._first[joint], self._count[joint]
-        for step in range(1, min(_NEIGHBOURS, int(count.max(initial=1)) - 1) + 1):
+        for step in range(1, min(NEIGHBOURS, int(count.max(initial=1)) - 1) + 1):
             found.add(source, self.transaction[first + (at - first + step) % count], kind)
 
 

@@ -16,7 +16,7 @@ from swarmproof.judge.transactions.columns import STATUS_OK, Transactions, witho
 from swarmproof.judge.transactions.contention import contended
 from swarmproof.judge.transactions.cycles import cycles
 from swarmproof.judge.transactions.direct import direct_anomalies
-from swarmproof.judge.transactions.edges import _NEIGHBOURS, edges_of
+from swarmproof.judge.transactions.edges import NEIGHBOURS, edges_of
 from swarmproof.judge.transactions.explain import anomaly_of, shown, step_of_appends
 from swarmproof.judge.transactions.order_search import Answer, decide, in_probable_order, smallest_proof
 from swarmproof.judge.transactions.register_edges import edges_of_registers, step_of_registers
@@ -89,7 +89,7 @@ def _needs_search(found: Isolation, unordered: int) -> bool:
     if unordered < 2 or levels.SNAPSHOT in found.refuted:
         return False
     strongest = levels.strongest(found.refuted, timed=found.timed)
-    return unordered > _NEIGHBOURS or not _SNAPSHOT_LEVELS.isdisjoint(strongest)
+    return unordered > NEIGHBOURS or not _SNAPSHOT_LEVELS.isdisjoint(strongest)
 
 
 @without_gc()

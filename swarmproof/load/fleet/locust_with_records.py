@@ -44,7 +44,7 @@ def main() -> None:
         _run_locust()
     else:
         sys.argv = ["locust", *job.arguments, *sys.argv[1:]]
-        _run_planned(job)
+        run_planned(job)
 
 
 def _wait_as_spare() -> None:
@@ -60,8 +60,8 @@ def _wait_as_spare() -> None:
             os.dup2(source.fileno(), descriptor)
 
 
-def _run_planned(job: PlannedJob) -> None:
-    settings = _prepare(job)
+def run_planned(job: PlannedJob) -> None:
+    settings = prepare_planned_job(job)
     if isinstance(job, ReadJob):
         from swarmproof.load.fleet.final_reading.stores import read_instead_of_loading
 
@@ -80,7 +80,7 @@ def _run_planned(job: PlannedJob) -> None:
         raise
 
 
-def _prepare(job: PlannedJob) -> Settings:
+def prepare_planned_job(job: PlannedJob) -> Settings:
     """Make the plan take precedence over Locust's settings and the locustfile's hosts."""
     _import_with_extension()
     if gateway := os.environ.pop(GATEWAY_VARIABLE, None):

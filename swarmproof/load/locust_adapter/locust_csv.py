@@ -9,7 +9,7 @@ from locust.stats import StatsCSV, StatsCSVFileWriter
 from swarmproof.records.plain_text import csv_cell
 
 #: The methods that write data rows to the `csv_writer` in their first argument.
-_ROW_WRITERS: Final = (
+ROW_WRITERS: Final = (
     (StatsCSV, "_requests_data_rows"),
     (StatsCSV, "_failures_data_rows"),
     (StatsCSV, "_exceptions_data_rows"),
@@ -36,5 +36,5 @@ def _escaping(write_rows: Callable[..., None]) -> Callable[..., None]:
 @functools.cache
 def escape_locust_csv() -> None:
     """From now on, in this process."""
-    for owner, name in _ROW_WRITERS:
+    for owner, name in ROW_WRITERS:
         setattr(owner, name, _escaping(getattr(owner, name)))

@@ -28,6 +28,6 @@ def set_cpu_usage(runner: Any, percent: float) -> None:
     runner.current_cpu_usage = percent
 
 
-def _forget_unhandled_exception() -> None:
+def forget_unhandled_exception() -> None:
     """Clear the flag with which Locust remembers an exception in a greenlet or listener for its exit code."""
     log.unhandled_greenlet_exception = False

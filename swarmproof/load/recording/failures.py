@@ -54,7 +54,7 @@ class ReplyTimeout(RequestFailure):
         super().__init__(f"{violations.MISSING}: nothing came within the timeout")
 
 
-class _GivenUp(ReplyTimeout):
+class ScriptTimeout(ReplyTimeout):
     """The script's own timeout, such as `gevent.Timeout`, ended the wait."""
 
     def __init__(self) -> None:

@@ -34,9 +34,9 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 )
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.load.recording.breakers import breaker_of
-from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised, _GivenUp
+from swarmproof.load.recording.failures import RequestFailure, ScriptTimeout, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
-from swarmproof.load.timing.pace import _end_wait
+from swarmproof.load.timing.pace import end_wait
 from swarmproof.records.measurements import violations
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
@@ -48,7 +48,7 @@ from swarmproof.records.tracking.stream_life import waiting_since_ns
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
 # slow requests needs no better.
-_EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / NS_PER_S
+EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / NS_PER_S
 
 
 UNASKED: Final = "unasked reply"
@@ -162,7 +162,7 @@ class Recording:
             response=response,
             context=self._context(),
             exception=None,
-            start_time=Recorded(_EPOCH_OFFSET_S + call_ns / NS_PER_S),
+            start_time=Recorded(EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
 
@@ -200,7 +200,7 @@ class Recording:
             response=None,
             context=self._context(),
             exception=failure if self.explain is None else self.explain(failure),
-            start_time=Recorded(_EPOCH_OFFSET_S + call_ns / NS_PER_S),
+            start_time=Recorded(EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
 
@@ -236,7 +236,7 @@ class Recording:
         """
         call_ns = call_ns or call.call_ns
         if isinstance(error, Timeout) and not is_answered:
-            self.failed(name, intended_ns, call_ns, _end_wait(), _GivenUp())
+            self.failed(name, intended_ns, call_ns, end_wait(), ScriptTimeout())
         elif ends_a_user(error):
             if getattr(error, "was_in_body", False):
                 observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)

@@ -22,7 +22,7 @@ MAX_LEFT_BEHIND: Final = 1_000
 _switch: Final = greenlet.switch
 
 
-class _Sleepers:
+class Sleepers:
     """The sleepers of one event loop."""
 
     def __init__(self) -> None:
@@ -65,15 +65,15 @@ class _Sleepers:
                 self._timer.set(self._heap[0][0])
 
 
-_sleepers_of: "WeakKeyDictionary[Any, _Sleepers]" = WeakKeyDictionary()
+sleepers_of: "WeakKeyDictionary[Any, Sleepers]" = WeakKeyDictionary()
 
 
 def sleep_until(due_ns: int) -> None:
     """Sleep until `due_ns` (of the monotonic clock). If that has passed, the others have their turn."""
     hub = get_hub()
-    sleepers = _sleepers_of.get(hub)
+    sleepers = sleepers_of.get(hub)
     if sleepers is None:
-        sleepers = _sleepers_of[hub] = _Sleepers()
+        sleepers = sleepers_of[hub] = Sleepers()
     sleepers.sleep_until(due_ns)
 
 

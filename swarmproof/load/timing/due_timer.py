@@ -134,15 +134,15 @@ class DueTimer:
     def _arm(self, wake_ns: int) -> None:
         self._wake_ns = wake_ns
         self._spec.value_s, self._spec.value_ns = divmod(wake_ns, NS_PER_S)
-        _libc.timerfd_settime(self._fd, _TFD_TIMER_ABSTIME, self._spec_pointer, None)
+        libc.timerfd_settime(self._fd, _TFD_TIMER_ABSTIME, self._spec_pointer, None)
 
 
 # PyDLL keeps the GIL: these calls never block.
-_libc: Any = ctypes.PyDLL(None) if sys.platform == "linux" else None
+libc: Any = ctypes.PyDLL(None) if sys.platform == "linux" else None
 
 
 def _new_timerfd() -> int:
     """A timerfd, or -1 where there is none."""
-    if _libc is None or not hasattr(_libc, "timerfd_create"):
+    if libc is None or not hasattr(libc, "timerfd_create"):
         return -1
-    return int(_libc.timerfd_create(_CLOCK_MONOTONIC, os.O_NONBLOCK | os.O_CLOEXEC))
+    return int(libc.timerfd_create(_CLOCK_MONOTONIC, os.O_NONBLOCK | os.O_CLOEXEC))

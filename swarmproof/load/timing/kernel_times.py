@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 # SO_TIMESTAMPNS_NEW, two numbers of 64 bits everywhere; Linux 5.1. Python's socket module does not name it. On the
 # two architectures with numbers of their own it is not asked for.
 _SO_TIMESTAMPNS: Final = 64
-_HAS_TIMES: Final = sys.platform == "linux" and not platform.machine().startswith(("sparc", "parisc"))
+HAS_TIMES: Final = sys.platform == "linux" and not platform.machine().startswith(("sparc", "parisc"))
 _STAMP: Final = Struct("=qq")
 _STAMP_BYTES: Final = _STAMP.size
 _ROOM: Final = socket.CMSG_SPACE(_STAMP_BYTES) if hasattr(socket, "CMSG_SPACE") else 0
@@ -54,14 +54,14 @@ class KernelTimes:
     def recv(self, size_bytes: int) -> bytes:
         """As `socket.recv`."""
         data, notes, _, _ = self._recvmsg(size_bytes, _ROOM)
-        now_ns, wall_ns = _clocks.read()
+        now_ns, wall_ns = clocks.read()
         stamp_ns = 0
         for level, kind, stamp in notes:
             if kind == _SO_TIMESTAMPNS and level == socket.SOL_SOCKET and len(stamp) == _STAMP_BYTES:
                 seconds, rest_ns = _STAMP.unpack(stamp)
                 stamp_ns = seconds * NS_PER_S + rest_ns
         unread_ns = wall_ns - stamp_ns
-        if not stamp_ns or unread_ns < 0 or now_ns - unread_ns < _clocks.set_before_ns:
+        if not stamp_ns or unread_ns < 0 or now_ns - unread_ns < clocks.set_before_ns:
             self.came_ns, self.unread_ns = now_ns, 0  # who knows
             return data
         self.came_ns, self.unread_ns = now_ns - unread_ns, unread_ns
@@ -101,12 +101,12 @@ class _Clocks:
         return abs(changed_ns) <= _READ_NS + min((now_ns - self._looked_ns) // _CORRECTED, _CORRECTED_NS)
 
 
-_clocks = _Clocks()
+clocks = _Clocks()
 
 
 def kernel_times(raw: "_socket.socket", wanted: bool) -> KernelTimes | None:
     """Those of this connected socket, if they are wanted and to be had."""
-    if not (wanted and _HAS_TIMES):
+    if not (wanted and HAS_TIMES):
         return None
     try:
         _have_stamps_made()

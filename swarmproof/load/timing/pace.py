@@ -84,7 +84,7 @@ class Pace:
         self._resumed_ns = _NOT_RUNNING
         if self._pause_end_ns:
             self._begin_anew()
-            if self._greenlet is None:  # so that `_end_wait` finds it for the first request too
+            if self._greenlet is None:  # so that `end_wait` finds it for the first request too
                 self._follow(getcurrent())
         return self.ready_ns
 
@@ -207,7 +207,7 @@ def _pace_of(greenlet: Any) -> Pace | None:
     return pace if isinstance(pace, Pace) else None
 
 
-def _pause_openly(current: Any, hub: Any) -> None:
+def pause_openly(current: Any, hub: Any) -> None:
     """As `hub.switch()`, but a task that only waits for one event after another is not inspected each time."""
     pace = _pace_of(current)
     if type(pace) is Pace and pace._pause_end_ns == _OPEN_END and pace._resumed_ns == _NOT_RUNNING:
@@ -216,7 +216,7 @@ def _pause_openly(current: Any, hub: Any) -> None:
         hub.switch()
 
 
-def _end_wait() -> int:
+def end_wait() -> int:
     """The current greenlet has given up a request, so its next one is not late by that wait. Returns the time."""
     now_ns = monotonic_ns()
     if (pace := _pace_of(getcurrent())) is not None:

@@ -18,11 +18,11 @@ from swarmproof.load.timing.arrivals import Arrivals
 from swarmproof.load.timing.open_load import MAX_PER_TURN, OpenLoad, Turn
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.measurements.evidence import (
-    _LATE_UNMEASURED,
-    _TASK_US,
-    _TASKS_ENDED,
-    _TASKS_STARTED,
-    _TASKS_WITH_REQUEST,
+    LATE_UNMEASURED,
+    TASK_US,
+    TASKS_ENDED,
+    TASKS_STARTED,
+    TASKS_WITH_REQUEST,
 )
 from swarmproof.records.recorder import recorder
 
@@ -122,7 +122,7 @@ class TaskLoad(OpenLoad):
     def close(self) -> None:
         if not self._is_closed:
             unmeasured = sum(group.late_starts for group in self._classes.values() if not group.has_requests)
-            recorder.evidence.count_activity(_LATE_UNMEASURED, unmeasured)
+            recorder.evidence.count_activity(LATE_UNMEASURED, unmeasured)
         super().close()
 
 
@@ -140,18 +140,18 @@ class _Member(GreenletSchedule):
         self._started_ns = monotonic_ns()
         self.lateness_ns = self._started_ns - due_ns
         self._group.late_starts += self.lateness_ns > LATE_NS
-        recorder.evidence.count_activity(_TASKS_STARTED, 1)
+        recorder.evidence.count_activity(TASKS_STARTED, 1)
 
     def note_request(self) -> None:
-        recorder.evidence.count_activity(_TASKS_WITH_REQUEST, 1)
+        recorder.evidence.count_activity(TASKS_WITH_REQUEST, 1)
 
     def note_timed_request(self) -> None:
         self._group.has_requests = True
 
     def note_end(self) -> None:
         if self._started_ns:
-            recorder.evidence.count_activity(_TASKS_ENDED, 1)
-            recorder.evidence.count_activity(_TASK_US, (monotonic_ns() - self._started_ns) // 1000)
+            recorder.evidence.count_activity(TASKS_ENDED, 1)
+            recorder.evidence.count_activity(TASK_US, (monotonic_ns() - self._started_ns) // 1000)
             self._started_ns = 0
 
 

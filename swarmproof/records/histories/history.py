@@ -49,7 +49,7 @@ def is_write(workload: str, what: str, value: Any = None) -> bool:
     """Whether an operation, or a step of a transaction, writes data."""
     if what == TRANSACTION:
         return any(step[0] != "r" for step in value or ())
-    return what not in _reads(workload)
+    return what not in reads(workload)
 
 
 @cache
@@ -59,5 +59,5 @@ def consumes(workload: str, what: str) -> bool:
 
 
 @cache
-def _reads(workload: str) -> tuple[str, ...]:
+def reads(workload: str) -> tuple[str, ...]:
     return ("r", *(installed()[workload].reads if workload in installed() else WorkloadSpec.reads))

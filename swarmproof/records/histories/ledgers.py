@@ -33,59 +33,59 @@ DETAIL: Final = "detail"
 PROOF: Final = "proof"
 FOUND: Final = "found"
 READ: Final = "read"
-_CHANGE: Final = "change"
-_DELETE: Final = "delete"
-_SAW: Final = "saw"
-_VALUES: Final = "values"
-_RESOURCE: Final = "resource"
+CHANGE: Final = "change"
+DELETE: Final = "delete"
+SAW: Final = "saw"
+VALUES: Final = "values"
+RESOURCE: Final = "resource"
 #: For `WorkloadSpec.reads`.
-NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, _SAW, _VALUES, _RESOURCE)
+NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, SAW, VALUES, RESOURCE)
 
 #: Every step that carried the ref succeeded, and another one failed.
 PARTIAL: Final = "partial"
 #: Its user was stopped in the block, usually by the end of the load.
 STOPPED: Final = "stopped"
 #: Its block used an HTTP client whose response could not be seen. It can be noted after an acknowledgement.
-_UNOBSERVED: Final = "unobserved"
+UNOBSERVED: Final = "unobserved"
 #: The same for a change or deletion of this entry, whose request was sent after its block had ended.
-_UNOBSERVED_EDIT: Final = "unobserved edit"
+UNOBSERVED_EDIT: Final = "unobserved edit"
 #: All its requests succeeded, but they were reads, such as GET.
-_ONLY_READS: Final = "only reads"
+ONLY_READS: Final = "only reads"
 #: Of different requests to one path, some succeeded and some failed: they may be retries or separate operations.
-_AMBIGUOUS: Final = "ambiguous"
+AMBIGUOUS: Final = "ambiguous"
 #: The script failed a response with status 200, as for an error in its body.
-_DECLINED: Final = "declined"
+DECLINED: Final = "declined"
 #: A request that may have stored it succeeded, but another step failed, or the script raised or failed a 201 or 204.
-_CONFIRMED: Final = "confirmed"
-#: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL` or `_AMBIGUOUS`.
-_REFUSED_LAST: Final = "refused last"
-_CONTRADICTED: Final = "contradicted"
+CONFIRMED: Final = "confirmed"
+#: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL` or `AMBIGUOUS`.
+REFUSED_LAST: Final = "refused last"
+CONTRADICTED: Final = "contradicted"
 #: Not a cause: the write or edit that is open on this key used a connection that lacked the requests of `on_start`.
 WITHOUT_SETUP: Final = "without setup"
 
 #: The kinds of observation that the checks of ledgers report.
-_VANISHED_WRITES: Final = "vanished writes"
-_DISAGREEING_READS: Final = "disagreeing reads"
-_STALE_READS: Final = "stale reads"
-_STALE_RESPONSES: Final = "stale responses"
-_UNSEEN_EDITS: Final = "stale or lost edits"
-_LATE_ENTRIES: Final = "late entries"
-_ORPHAN_ENTRIES: Final = "orphan entries"
-_REFUSED_ENTRIES: Final = "refused entries"
-_UNWRITTEN_ENTRIES: Final = "unwritten entries"
-_ALTERED_ENTRIES: Final = "altered entries"
-_UNDECIDED_WRITES: Final = "undecided writes"
-_INDETERMINATE_WRITES: Final = "indeterminate writes"
-_STALLED_LEDGER: Final = "stalled ledger"
+VANISHED_WRITES: Final = "vanished writes"
+DISAGREEING_READS: Final = "disagreeing reads"
+STALE_ENTRY_READS: Final = "stale reads"
+STALE_RESPONSES: Final = "stale responses"
+UNSEEN_EDITS: Final = "stale or lost edits"
+LATE_ENTRIES: Final = "late entries"
+ORPHAN_ENTRIES: Final = "orphan entries"
+REFUSED_ENTRIES: Final = "refused entries"
+UNWRITTEN_ENTRIES: Final = "unwritten entries"
+ALTERED_ENTRIES: Final = "altered entries"
+UNDECIDED_WRITES: Final = "undecided writes"
+INDETERMINATE_WRITES: Final = "indeterminate writes"
+STALLED_LEDGER: Final = "stalled ledger"
 
 #: The last part of a write's description, if `ref.acknowledge()` was called.
-_BY_SCRIPT: Final = "acknowledged by the script"
+BY_SCRIPT: Final = "acknowledged by the script"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
 
 
-class _LateRead(NamedTuple):
+class LateRead(NamedTuple):
     """A read that lacked writes which were due, and arrived later."""
 
     #: They were acknowledged before `from_ns`, and the read began at `to_ns`.
@@ -122,7 +122,7 @@ class Reading(NamedTuple):
     #: How many rows of a list belong to no write, and whether its length before the load is known.
     unmatched: int | None = None
     has_baseline: bool = False
-    #: The fields of each `_LateRead`, during the load and after it.
+    #: The fields of each `LateRead`, during the load and after it.
     late: Sequence[Sequence[Any]] = ()
     #: Whether the lookups were given refs although the writes have ids.
     ignores_ids: bool = False
@@ -195,7 +195,7 @@ class LedgerLog(NamedTuple):
 
     def _begin_edit(self, client: int, key: str, values: Values | None) -> int:
         """Record a change or, without `values`, a deletion. Returns the number for `_end_edit`."""
-        return self.log.invoke(client, LEDGER, _DELETE if values is None else _CHANGE, self.name, [key, values])
+        return self.log.invoke(client, LEDGER, DELETE if values is None else CHANGE, self.name, [key, values])
 
     def _end_edit(
         self, number: int, key: str, values: Values | None, status: str, request: str = "", *, may_repeat: bool = False
@@ -204,13 +204,13 @@ class LedgerLog(NamedTuple):
         self.log.complete(number, status, value=value, error=request[:MAX_REQUEST_LENGTH])
 
     def _saw(self, key: str, values: Values, age_ns: int | None, request: str = "") -> None:
-        self._note(_SAW, [key, values, age_ns, request[:MAX_REQUEST_LENGTH]])
+        self._note(SAW, [key, values, age_ns, request[:MAX_REQUEST_LENGTH]])
 
     def assign(self, ref: str, server_id: str) -> None:
         """For an id that becomes known after `end_write`."""
         self._note(DETAIL, [ref, server_id, 1])
 
-    def _retract(self, ref: str, cause: str = _UNOBSERVED) -> None:
+    def _retract(self, ref: str, cause: str = UNOBSERVED) -> None:
         """Make an acknowledged write indeterminate: its request was sent after its block had ended."""
         self._note(DETAIL, [ref, None, 1, cause])
 
@@ -240,7 +240,7 @@ class LedgerLog(NamedTuple):
         Only a ledger's last record is judged; `how` has what the earlier reads showed.
         """
         total = 0
-        parts = (FOUND, found), (FOUND, (stored or {}).items()), (_VALUES, (values or {}).items())
+        parts = (FOUND, found), (FOUND, (stored or {}).items()), (VALUES, (values or {}).items())
         for what, part in parts:
             items = iter(part)
             while chunk := list(islice(items, _CHUNK)):

@@ -15,7 +15,7 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
 from typing import Any, Final
 
 from swarmproof.records.histories.events import EventLog
-from swarmproof.records.histories.ledgers import _RESOURCE, LEDGER
+from swarmproof.records.histories.ledgers import LEDGER, RESOURCE
 from swarmproof.records.histories.operations import OK
 
 PLAN: Final = "plan"
@@ -59,7 +59,7 @@ SEARCH_VARIABLE: Final = "SWARMPROOF_SEARCH"
 
 def begin_note(log: EventLog, name: str, note: str, **values: Any) -> int:
     """Return the number for `EventLog.complete`. The values must hold no secret."""
-    return log.invoke(0, LEDGER, _RESOURCE, name, {"note": note, **values}, final=True)
+    return log.invoke(0, LEDGER, RESOURCE, name, {"note": note, **values}, final=True)
 
 
 def add_note(log: EventLog, name: str, note: str, **values: Any) -> None:

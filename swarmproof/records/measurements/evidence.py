@@ -31,24 +31,24 @@ _ROLES: Final = tuple(Role)
 REDIRECTED: Final = "redirected"
 
 #: The keys of `Evidence.activity`.
-_USERS_STARTED: Final = "users started"
-_USERS_ENDED: Final = "users ended"
-_CONNECTS: Final = "connects"
+USERS_STARTED: Final = "users started"
+USERS_ENDED: Final = "users ended"
+CONNECTS: Final = "connects"
 #: Those of them that only gave a datagram socket its address.
 DATAGRAM_CONNECTS: Final = "datagram connects"
-#: With a rate that counts tasks. `_TASK_US` is the duration of those that ended. `_LATE_UNMEASURED` counts the late
+#: With a rate that counts tasks. `TASK_US` is the duration of those that ended. `LATE_UNMEASURED` counts the late
 #: starts of user classes that reported no request.
-_TASKS_STARTED: Final = "tasks started"
-_TASKS_WITH_REQUEST: Final = "tasks with a request"
-_TASKS_ENDED: Final = "tasks ended"
-_TASK_US: Final = "task microseconds"
-_LATE_UNMEASURED: Final = "late tasks without a sample"
-_OF_TASKS: Final = (_TASKS_STARTED, _TASKS_WITH_REQUEST, _TASKS_ENDED, _TASK_US, _LATE_UNMEASURED)
+TASKS_STARTED: Final = "tasks started"
+TASKS_WITH_REQUEST: Final = "tasks with a request"
+TASKS_ENDED: Final = "tasks ended"
+TASK_US: Final = "task microseconds"
+LATE_UNMEASURED: Final = "late tasks without a sample"
+_OF_TASKS: Final = (TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US, LATE_UNMEASURED)
 #: Users that have had no request since the previous second, and those of them that are known to sleep.
-_USERS_QUIET: Final = "users quiet"
-_USERS_ASLEEP: Final = "users asleep"
-_OF_USERS: Final = (_USERS_STARTED, _USERS_ENDED, _USERS_QUIET, _USERS_ASLEEP)
-_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, _CONNECTS, DATAGRAM_CONNECTS)
+USERS_QUIET: Final = "users quiet"
+USERS_ASLEEP: Final = "users asleep"
+_OF_USERS: Final = (USERS_STARTED, USERS_ENDED, USERS_QUIET, USERS_ASLEEP)
+_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, CONNECTS, DATAGRAM_CONNECTS)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0

@@ -63,7 +63,7 @@ def write_hlog(
             file.write("#[Histogram log format version 1.3]\n")
             file.write(f"#[StartTime: {start_time_s:.3f} (seconds since epoch)]\n")
             file.write('"StartTimestamp","Interval_Length","Interval_Max","Interval_Compressed_Histogram"\n')
-            for line in _lines(store):
+            for line in lines(store):
                 file.write(line)
                 if pause is not None:
                     pause()
@@ -72,7 +72,7 @@ def write_hlog(
         unfinished.unlink(missing_ok=True)
 
 
-def _lines(store: LatencyStore) -> Iterator[str]:
+def lines(store: LatencyStore) -> Iterator[str]:
     seconds = store.seconds()
     scratch = new_hdr_histogram()  # a new one for each line would take most of the time
     counts = np.frombuffer(scratch.counts, dtype=np.uint64)

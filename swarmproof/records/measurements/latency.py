@@ -108,7 +108,7 @@ class Summary:
 
 
 @dataclass(frozen=True, slots=True)
-class _Abandoned:
+class Abandoned:
     """Unanswered requests of one name whose users were stopped together: at the end of the load, or by a ramp-down."""
 
     name: str
@@ -172,7 +172,7 @@ class LatencyStore:
         for done, path in enumerate(paths):
             with salvaging(run, path, RunDirectoryError):
                 try:
-                    for delta, share in _deltas_with_share(path):
+                    for delta, share in deltas_with_share(path):
                         store.add(delta)
                         advance(_READING, (done + share) / len(paths))
                         if pause is not None:
@@ -262,13 +262,13 @@ class LatencyStore:
         earlier, longest_us = waits.get(at_s, (0, 0))
         waits[at_s] = earlier + count, max(longest_us, response.max_us)
 
-    def _abandoned(self, end_s: float, operations: Iterable[str] | None = None) -> Iterator[_Abandoned]:
+    def _abandoned(self, end_s: float, operations: Iterable[str] | None = None) -> Iterator[Abandoned]:
         """The unanswered requests by the second in which their users were stopped. The load ended at `end_s`."""
         for name in sorted(self._waits) if operations is None else operations:
             for at_s, (count, longest_us) in self._waits.get(name, {}).items():
                 waited_s = longest_us / 1e6
                 begin_s = min(self._stopped_s(at_s, end_s) - waited_s, end_s)
-                yield _Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
+                yield Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
 
     def _stopped_s(self, second: int, end_s: float) -> float:
         """Return by when the users that were stopped in this second had stopped.
@@ -460,10 +460,10 @@ class LatencyStore:
 
 def read_deltas(path: Path) -> Iterator[Delta]:
     """The deltas of one file; ends quietly at a record that was cut off."""
-    return (delta for delta, _ in _deltas_with_share(path))
+    return (delta for delta, _ in deltas_with_share(path))
 
 
-def _deltas_with_share(path: Path) -> Iterator[tuple[Delta, float]]:
+def deltas_with_share(path: Path) -> Iterator[tuple[Delta, float]]:
     """Each with the share of the file that has been read."""
     with path.open("rb") as file:
         size_bytes = path.stat().st_size

@@ -21,7 +21,7 @@ OTHER_NAMES: Final = "(other names)"
 OTHER_MESSAGES: Final = "(other messages)"
 OTHER_TYPES: Final = "OTHER"
 #: Ends the name of a store's request that was answered, but declined: a conflict, or a lock that is taken.
-_NOT_DONE: Final = "(not done)"
+NOT_DONE_SUFFIX: Final = "(not done)"
 ADVICE: Final = 'group URLs that contain ids with name=, as in name="/items/{id}", or raise --max-names'
 
 #: Request types with a folded row of their own, and names that one threshold protects by their ending.
@@ -29,7 +29,7 @@ _FEW: Final = 20
 #: These rows are not those of requests.
 _ALWAYS_KEPT: Final = (CONNECT, LISTEN)
 #: The variable parts of a name: a query, and words with a digit.
-_VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*")
+VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*")
 
 
 class RequestNames:
@@ -92,7 +92,7 @@ class RequestNames:
             return True
         if self._counted >= self.limit + self.limit // 2:
             return False
-        shape = _VARIABLE.sub("#", operation)
+        shape = VARIABLE.sub("#", operation)
         if self._counted >= self.limit and shape in self._shapes:
             return False
         self._shapes.add(shape)

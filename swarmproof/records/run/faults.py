@@ -11,19 +11,19 @@ from swarmproof.records.storage.appending import append_text
 from swarmproof.records.storage.salvage import parsed_lines
 
 # The figures of a `link` fault with the toxic `status` or `replace`.
-_HTTP_STATUS: Final = "http_status"
-_HTTP_ANSWERED: Final = "http_answered"
-_HTTP_REPLACED: Final = "http_replaced"
-_HTTP_UNSAFE: Final = "http_unsafe"
-_HTTP_PASSED: Final = "http_passed"
-_HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
+HTTP_STATUS: Final = "http_status"
+HTTP_ANSWERED: Final = "http_answered"
+HTTP_REPLACED: Final = "http_replaced"
+HTTP_UNSAFE: Final = "http_unsafe"
+HTTP_PASSED: Final = "http_passed"
+HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
 # The figure of a disk fault: how many files its nodes were writing outside their data folders.
-_FILES_ELSEWHERE: Final = "files_elsewhere"
+FILES_ELSEWHERE: Final = "files_elsewhere"
 # The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.
-_QUIET_FROM_S: Final = "quiet_from_s"
-_QUIET_UNTIL_S: Final = "quiet_until_s"
+QUIET_FROM_S: Final = "quiet_from_s"
+QUIET_UNTIL_S: Final = "quiet_until_s"
 #: The kinds that act on connections or packets.
-_NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
+NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
 
 
 @dataclass(slots=True)
@@ -79,7 +79,7 @@ class FaultPeriod(NamedTuple):
         return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
 
 
-class _InjectedStatus(NamedTuple):
+class InjectedStatus(NamedTuple):
     """A status that clients got from a fault. `replaced` counts the replies that it took the place of."""
 
     status: int
@@ -88,13 +88,13 @@ class _InjectedStatus(NamedTuple):
     to_ns: int | None
 
     @classmethod
-    def all_of(cls, faults: "list[FaultRecord]") -> "list[_InjectedStatus]":
+    def all_of(cls, faults: "list[FaultRecord]") -> "list[InjectedStatus]":
         """Also of a fault without a recorded effect: it may have acted in its last moment."""
         return [
-            cls(int(status), int(one.figures.get(_HTTP_REPLACED) or 0), one.requested_ns, one.healed_ns)
+            cls(int(status), int(one.figures.get(HTTP_REPLACED) or 0), one.requested_ns, one.healed_ns)
             for one in faults
-            if (status := one.figures.get(_HTTP_STATUS))
-            and (one.figures.get(_HTTP_ANSWERED) or one.figures.get(_HTTP_REPLACED))
+            if (status := one.figures.get(HTTP_STATUS))
+            and (one.figures.get(HTTP_ANSWERED) or one.figures.get(HTTP_REPLACED))
         ]
 
     def overlaps(self, call_ns: int, end_ns: int) -> bool:

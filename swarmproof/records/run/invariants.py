@@ -9,8 +9,8 @@ HELD: Final = "held"
 VIOLATED: Final = "violated"
 UNDECIDED: Final = "undecided"
 #: It read variables or files that only workers had changed. The message names them.
-_BLIND: Final = "blind"
+BLIND: Final = "blind"
 
 #: The kinds of observation that the checks of invariants report.
-_WORKER_ONLY_STATE: Final = "worker-only state"
-_UNTESTED_INVARIANTS: Final = "untested invariants"
+WORKER_ONLY_STATE: Final = "worker-only state"
+UNTESTED_INVARIANTS: Final = "untested invariants"

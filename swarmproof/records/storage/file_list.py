@@ -26,7 +26,7 @@ from swarmproof.records.run_directory import (
     RUN_JSON,
     RunDirectory,
     RunDirectoryError,
-    _unedited_run_json,
+    unedited_run_json,
 )
 from swarmproof.records.storage.appending import MARKERS, write_markers
 from swarmproof.records.storage.formats import FILE_LIST_FORMAT, OBSERVATIONS_FORMAT, RESOURCES_FORMAT, TRAFFIC_FORMAT
@@ -88,7 +88,7 @@ def compare_with_file_list(run: SalvagedRun) -> bool:
 
 def _identity_of(run: RunDirectory) -> dict[str, Any] | None:
     """Return the entry `run`; None if run.json lacks the right checksum."""
-    if (facts := _unedited_run_json(run)) is None:
+    if (facts := unedited_run_json(run)) is None:
         return None
     return {"start_ns": RunInfo.from_json(facts).zero_ns}
 

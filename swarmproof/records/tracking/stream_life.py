@@ -131,8 +131,8 @@ class _Streams:
         return iter(())
 
 
-_streams: Final = _Streams()
-recorder.gatherers.add(_streams)
+streams: Final = _Streams()
+recorder.gatherers.add(streams)
 
 
 class StreamLife:
@@ -162,7 +162,7 @@ class StreamLife:
     )
 
     def __init__(self, operation: str, due_ns: int, head_ns: int) -> None:
-        self._name = _streams.name(operation)
+        self._name = streams.name(operation)
         self._first, self._gaps = self._name.first, self._name.gaps
         self._due_ns = due_ns
         #: When data last arrived.
@@ -184,7 +184,7 @@ class StreamLife:
         self.is_open = True
         greenlet: Any = getcurrent()
         greenlet.latest_stream, self.reader = self, ref(greenlet)
-        _streams.open.add(self)
+        streams.open.add(self)
 
     def progress(self, now_ns: int) -> None:
         """Data has arrived."""
@@ -327,7 +327,7 @@ class StreamLife:
 
     def _close(self) -> bool:
         was_open, self.is_open = self.is_open, False
-        _streams.open.discard(self)
+        streams.open.discard(self)
         if was_open:
             self._add_steady_events(self._event_ns)
         return was_open
@@ -361,7 +361,7 @@ def fails_block(manual_result: object, error: object, raised: BaseException | No
 
 def never_began(operation: str, due_ns: int, end_ns: int, *, is_timeout: bool) -> None:
     """A request for a stream has failed without one. A prompt refusal only counts against limits below its time."""
-    name, waited_ns = _streams.name(operation), end_ns - due_ns
+    name, waited_ns = streams.name(operation), end_ns - due_ns
     for times in (name.first, name.total):
         times.add_missing(math.inf if is_timeout or waited_ns >= SHORT_NS else waited_ns, end_ns)
 
@@ -382,7 +382,7 @@ def last_data_ns(since_ns: int) -> int:
 
 def open_streams() -> list[StreamLife]:
     """Return the streams of this process that have not ended."""
-    return list(_streams.open)
+    return list(streams.open)
 
 
 def leave_all() -> None:

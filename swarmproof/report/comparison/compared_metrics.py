@@ -5,15 +5,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.judge.checks.performance.limits import PERCENTILES, _metric_figure
+from swarmproof.judge.checks.performance.limits import PERCENTILES, metric_figure
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.report.comparison.variation import (
     LEAST_STRETCH_S,
     LEAST_STRETCHES,
     MOST_STRETCHES,
-    _least_samples,
-    _ranked,
+    least_samples,
+    ranked,
 )
 from swarmproof.report.numbers import count
 from swarmproof.report.topics.metrics import label, selected, shown
@@ -68,7 +68,7 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
                 values.figure(PERCENTILES.get(name, name), is_upper_limit=True) for values in (ours, theirs)
             )
             ratio = round(second / first, 4) if first is not None and second is not None and first > 0 else None
-            says = _ranked(*(metric_stretches(store, info.name, name, is_upper_limit=True) for store in (a, b)))
+            says = ranked(*(metric_stretches(store, info.name, name, is_upper_limit=True) for store in (a, b)))
             figures.append(Figure(name, first, second, ratio, says))
         counts, failed = [ours.complete.count, theirs.complete.count], [ours.failed, theirs.failed]
         pairs.append(MetricPair(info.name, label(info), info.is_time, info.name in brief, counts, failed, figures))
@@ -81,14 +81,14 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
 def metric_stretches(store: LatencyStore, name: str, figure: str, *, is_upper_limit: bool = False) -> list[float]:
     """Return the figure in as many equal stretches of the load as hold enough values; [] if too few do."""
     first, last = store.span().whole_seconds()
-    least = 0 if figure == "rate" else _least_samples(PERCENTILES.get(figure))
+    least = 0 if figure == "rate" else least_samples(PERCENTILES.get(figure))
     for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
         found = []
         for start, end in itertools.pairwise(first + (last - first) * place // number for place in range(number + 1)):
             values = store.metrics.values(name, [(start, end)])
             if values.complete.count + (values.failed if figure == "fail_ratio" else 0) < least:
                 break
-            found.append(_metric_figure(values, figure, end - start, is_upper_limit=is_upper_limit) or 0.0)
+            found.append(metric_figure(values, figure, end - start, is_upper_limit=is_upper_limit) or 0.0)
         else:
             return found
     return []

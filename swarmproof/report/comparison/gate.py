@@ -32,8 +32,8 @@ from swarmproof.judge.checks.performance.limits import (
     RECOVERY,
     SUBJECT,
     Stretch,
-    _metric_figure,
     find_operation,
+    metric_figure,
 )
 from swarmproof.judge.checks.performance.stream_limits import WHY_MISSING, missing_values
 from swarmproof.judge.observations.rules import FAILED_REQUESTS, NOTED
@@ -249,7 +249,7 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
             return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} had too many metrics, and dropped values")
         values, span = info.values(), store.span()
         infos.append(info)
-        whole.append(_metric_figure(values, change.metric, span.end_s - span.begin_s, is_upper_limit=change.above))
+        whole.append(metric_figure(values, change.metric, span.end_s - span.begin_s, is_upper_limit=change.above))
         parts.append(metric_stretches(store, info.name, change.metric, is_upper_limit=change.above))
         sizes.append(values.complete.count + values.failed)
     if not are_alike(*infos):
@@ -407,7 +407,7 @@ def _outcomes(
 
 
 def _least_samples(metric: str) -> float:
-    return variation._least_samples(PERCENTILES.get(metric))
+    return variation.least_samples(PERCENTILES.get(metric))
 
 
 def _figure(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s: float) -> float | None:

@@ -31,15 +31,15 @@ TOO_FEW: Final = "too few samples to tell"
 
 def difference(a: LatencyStore, b: LatencyStore, operation: str | None, percent: float) -> str:
     """HIGHER or LOWER (b than a), WITHIN or TOO_FEW."""
-    return _ranked(stretches(a, operation, percent), stretches(b, operation, percent))
+    return ranked(stretches(a, operation, percent), stretches(b, operation, percent))
 
 
-def _least_samples(percent: float | None) -> float:
+def least_samples(percent: float | None) -> float:
     """The samples that a stretch needs for this percentile, or for another figure."""
     return 1 if percent is None else LEAST_BEYOND / (1 - max(percent, 100 - percent) / 100)
 
 
-def _ranked(ours: Sequence[float], theirs: Sequence[float]) -> str:
+def ranked(ours: Sequence[float], theirs: Sequence[float]) -> str:
     if len(ours) < LEAST_STRETCHES or len(theirs) < LEAST_STRETCHES:
         return TOO_FEW
     z = rank_z(ours, theirs)
@@ -52,7 +52,7 @@ def stretches(store: LatencyStore, operation: str | None, percent: float) -> lis
     if not seconds:
         return []
     first, last = seconds[0], seconds[-1] + 1
-    needed = _least_samples(percent)
+    needed = least_samples(percent)
     for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
         edges = [first + math.ceil((last - first) * place / number) for place in range(number + 1)]
         merged = [store.histogram(operation, RESPONSE, start, end) for start, end in itertools.pairwise(edges)]

@@ -21,7 +21,7 @@ from swarmproof.report.json_values import objects, texts
 from swarmproof.report.numbers import count, local_time, times_of
 from swarmproof.report.pages.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.pages.key_history import key_history
-from swarmproof.report.pages.outage_section import _unplanned_outages, faults_section
+from swarmproof.report.pages.outage_section import faults_section, unplanned_outages
 from swarmproof.report.pages.page import render
 from swarmproof.report.pages.series import (
     arrivals,
@@ -62,7 +62,7 @@ def render_html(contents: Contents) -> str:
         "curves": percentile_curves(contents),
         "faults": fault_bands(contents),
         "side_by_side": side_by_side_bands(contents),
-        "unplanned": joined((row["from_s"], row["to_s"]) for row in _unplanned_outages(contents)),
+        "unplanned": joined((row["from_s"], row["to_s"]) for row in unplanned_outages(contents)),
         "ledgers": ledger_marks(contents.verdict),
         "leaders": leader_ribbon(contents),
     }

@@ -45,7 +45,7 @@ def faults_section(contents: Contents) -> str:
     return render("faults.html", faults=faults, deploys=deploys, **tables)
 
 
-def _unplanned_outages(contents: Contents) -> list[dict[str, Any]]:
+def unplanned_outages(contents: Contents) -> list[dict[str, Any]]:
     """Return the outages without a fault from the liveness check's evidence, except for doubtful silences."""
     return [
         row

@@ -11,7 +11,6 @@ from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.text.lines import (
     LABEL,
     Line,
-    _race_lines,
     because_lines,
     check_lines,
     closing_lines,
@@ -20,6 +19,7 @@ from swarmproof.report.text.lines import (
     labelled,
     load_lines,
     outage_lines,
+    race_lines,
     reply_lines,
     threshold_lines,
 )
@@ -104,7 +104,7 @@ def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:
     if contents.verdict.get("verdict") == "invalid":
         lines += because_lines(contents.counterexample or contents.verdict.get("counterexample"))
     if with_races:
-        lines += _race_lines(contents.verdict)
+        lines += race_lines(contents.verdict)
     return [*lines, ("", ""), *closing_lines(result, contents.clients_saw)]
 
 

@@ -142,7 +142,7 @@ def explanation_lines(verdict: Mapping[str, Any]) -> list[Line]:
     return lines
 
 
-def _race_lines(verdict: Mapping[str, Any]) -> list[Line]:
+def race_lines(verdict: Mapping[str, Any]) -> list[Line]:
     """Each race that failed, in a form that can be pasted into a bug report."""
     return [
         ("", labelled("", text)) if place else ("bold red", labelled("race", text))

@@ -24,7 +24,7 @@ _EDITS: Final = {
     "reads_of_users": "reads",
 }
 _EDIT_LABELS: Final = {kind: labels[0] for kind, labels in _EDIT_KINDS.items()}
-_EDIT_COLUMNS: Final = ("ledger", *_EDITS.values(), *_EDIT_LABELS.values())
+EDIT_COLUMNS: Final = ("ledger", *_EDITS.values(), *_EDIT_LABELS.values())
 _OBSERVED: Final = {"vanished": "missing from some reads", "orphans": "without a write to follow"}
 _COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
 _FOUND: Final = {
@@ -53,7 +53,7 @@ def ledger_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
     ]
 
 
-def _edit_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
+def edit_rows(verdict: Mapping[str, Any]) -> list[list[str]]:
     return [
         [_title(name, ledger), *(_count(ledger.get(column)) for column in (*_EDITS, *_EDIT_KINDS))]
         for name, ledger in ledgers_of(verdict).items()
@@ -103,7 +103,7 @@ def _indeterminate_note(ledger: Mapping[str, Any]) -> list[str]:
     return [f"indeterminate writes may have been applied: {listed}"]
 
 
-def _left_behind(verdict: Mapping[str, Any]) -> list[str]:
+def undeleted_objects(verdict: Mapping[str, Any]) -> list[str]:
     """For each resource, the objects that the run created and failed to delete."""
     lines = []
     for name, ledger in ledgers_of(verdict).items():
@@ -145,8 +145,8 @@ def ledger_section(verdict: Mapping[str, Any]) -> dict[str, Any]:
     return {
         "columns": LEDGER_COLUMNS,
         "rows": ledger_rows(verdict),
-        "edit_columns": _EDIT_COLUMNS,
-        "edit_rows": _edit_rows(verdict),
+        "edit_columns": EDIT_COLUMNS,
+        "edit_rows": edit_rows(verdict),
         "notes": [
             "; ".join([f"{name}: {_outcomes(ledger)}", *_indeterminate_note(ledger)]) for name, ledger in ledgers
         ],

@@ -8,7 +8,7 @@ from swarmproof.core.listing import and_more
 from swarmproof.records.measurements.metric_store import MetricInfo, MetricStore
 from swarmproof.records.measurements.metrics import BUILT_IN, COMPLETE, GROUP, OF_SCRIPT, OF_STREAMS
 from swarmproof.report.numbers import count, duration
-from swarmproof.report.topics.table import _aligned
+from swarmproof.report.topics.table import aligned
 
 _FIGURES: Final[dict[str, str | float]] = {
     "min": "min", "p5": 5, "p50": 50, "mean": "mean", "p90": 90, "p95": 95, "p99": 99, "max": "max"
@@ -63,7 +63,7 @@ def metric_lines(metrics: MetricStore) -> list[str]:
     """Return the short table as aligned text; [] if it is empty."""
     infos = selected(metrics)
     columns, rows = metric_table(infos)
-    return [*_aligned([columns, *rows], fits_cells=True), *filter(None, [left_out(metrics, infos)])] if rows else []
+    return [*aligned([columns, *rows], fits_cells=True), *filter(None, [left_out(metrics, infos)])] if rows else []
 
 
 def metric_series(metrics: MetricStore, zero_s: float) -> list[dict[str, Any]]:

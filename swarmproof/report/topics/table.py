@@ -34,10 +34,10 @@ def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
 
 def table_lines(summaries: Sequence[Summary]) -> list[str]:
     """Head and rows as aligned text; [] without rows."""
-    return _aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
+    return aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
 
 
-def _aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:
+def aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:
     """Names at the left and figures at the right of their columns, which `fits_cells` widens as needed."""
     widths = [max(_CELL - 1, *map(len, column)) if fits_cells else _CELL - 1 for column in zip(*rows, strict=True)][1:]
     width = max(len(row[0]) for row in rows)

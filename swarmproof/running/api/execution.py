@@ -18,7 +18,7 @@ from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.check_names import by_name
 from swarmproof.report.contents import Contents
-from swarmproof.report.pages.outage_section import _unplanned_outages
+from swarmproof.report.pages.outage_section import unplanned_outages
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.ledgers import ledgers_of
 from swarmproof.running.api.result import (
@@ -43,7 +43,7 @@ from swarmproof.targets.network.proxy.toxics import ToxicMistake
 
 PLAN_ERRORS: Final = (PlanError, FaultMistake, ToxicMistake)
 #: A plan's short name, the validated plan, its text, and the folder that its relative paths start from.
-_OpenedPlan = tuple[str, Plan, str, Path | None]
+OpenedPlan = tuple[str, Plan, str, Path | None]
 _LAUNCH_OPTIONS: Final = ("expect_workers", "master_bind_host", "master_bind_port")
 
 
@@ -52,7 +52,7 @@ def run_in_process(
     options: Mapping[str, Any],
     launch: Mapping[str, Any],
     *,
-    opened: _OpenedPlan | None = None,
+    opened: OpenedPlan | None = None,
     **session: Any,
 ) -> RunResult | None:
     """Run a plan with the checked overrides in `options`. Returns None for a dry run.
@@ -80,17 +80,17 @@ def run_in_process(
     for sentence in (*request.plan._warnings, *doubtful_values(values)):
         Printer().warn(sentence)
     exit_code, contents = supervise(request)
-    return None if contents is None else _result(exit_code, contents)
+    return None if contents is None else result(exit_code, contents)
 
 
-def open_plan(name: str | dict[str, Any]) -> _OpenedPlan:
+def open_plan(name: str | dict[str, Any]) -> OpenedPlan:
     """As `load_plan`, also for a dict, several locustfiles or a folder; and the plan's folder. Errors: PlanError."""
     short_name, plan, text = _read_plan(name)
     file = plan_file(name)
     return short_name, plan, text, plan.folder_from(file.parent if file else None)
 
 
-def for_host(source: str | dict[str, Any], opened: _OpenedPlan, host: str | None) -> _OpenedPlan:
+def for_host(source: str | dict[str, Any], opened: OpenedPlan, host: str | None) -> OpenedPlan:
     """Return a built-in plan without the server that `host` replaces, and warn of its faults; any other as it is."""
     name, plan, text, folder = opened
     if not host or source != name or plan_file(source) or name not in plan_files() or not replaces_server(plan, host):
@@ -128,7 +128,7 @@ def is_several(name: str) -> bool:
     return ("," in name and not os.path.isfile(name)) or (os.path.isdir(name) and name not in built_in_plans())
 
 
-def _result(exit_code: int, contents: Contents) -> RunResult:
+def result(exit_code: int, contents: Contents) -> RunResult:
     directory, latency, result = contents.run.path.resolve(), contents.latency, contents.result
     # A full disk may have cut a row short.
     rows = [{column: cell for column, cell in row.items() if cell} for row in contents.outages if row.get("kind")]
@@ -151,7 +151,7 @@ def _result(exit_code: int, contents: Contents) -> RunResult:
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
         ledgers={name: _ledger_result(counts) for name, counts in ledgers_of(contents.verdict).items()},
         observations=tuple(map(dict, result.observations)),
-        unplanned_outages=tuple(map(dict, _unplanned_outages(contents))),
+        unplanned_outages=tuple(map(dict, unplanned_outages(contents))),
         metrics={info.name: _metric_stats(info) for info in latency.metrics.all()},
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,

@@ -30,7 +30,7 @@ from swarmproof.load.fleet.startup.jobs import (
     job_environment,
 )
 from swarmproof.load.fleet.startup.launch import EVERY_INTERFACE, Launch
-from swarmproof.load.fleet.startup.plan_options import _goes_to_swarmproof, pack
+from swarmproof.load.fleet.startup.plan_options import goes_to_swarmproof, pack
 from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
 from swarmproof.load.fleet.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
 from swarmproof.load.own_options import PREFIX
@@ -303,7 +303,7 @@ class LocustFleet:
     def _option_warnings(self) -> list[str]:
         """A warning for each option that went to `swarmproof run` although the loaded locustfile defines it too."""
         defined = self._found().get("options", ())
-        return [_goes_to_swarmproof(flag) for flag in self._load.launch.unchecked_flags if flag in defined]
+        return [goes_to_swarmproof(flag) for flag in self._load.launch.unchecked_flags if flag in defined]
 
     def refusal(self) -> str:
         """Return why Locust rejected the locustfile or its options, or "" if it did not."""

@@ -40,7 +40,9 @@ class Aims:
             routes={node: self._routes[node] for node in nodes if node in self._routes},
         )
         is_cluster, companions = bool(table.cluster_size), table.companions
-        return TargetProfile(_name(table), table.kind, nodes, is_cluster, table.capabilities, True, companions, wiring)
+        return TargetProfile(
+            target_name(table), table.kind, nodes, is_cluster, table.capabilities, True, companions, wiring
+        )
 
     def _resolve(self, spec: FaultSpec) -> ResolvedFault:
         if spec not in self._faults:
@@ -70,7 +72,7 @@ class Aims:
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
         """The targets that the fault selects; none if its `target` is only a label, as for a `command` fault."""
         resolved = self._resolve(fault.spec())
-        return [table for table in self._targets if resolved.affects(_name(table))]
+        return [table for table in self._targets if resolved.affects(target_name(table))]
 
     def links_for(self, fault: FaultTable) -> str | None:
         """The links that the fault acts on: "peers", "clients", or None if it does not affect the network."""
@@ -85,7 +87,7 @@ class Aims:
         """All targets, with `links` enabled where a fault needs them. The others are spared the cost of a proxy."""
         resolved = [self._resolve(fault.spec()) for fault in faults]
         return [
-            _with_links(table, {*table.link_kinds, *(one.links for one in _faults_on(table, resolved) if one.links)})
+            with_links(table, {*table.link_kinds, *(one.links for one in faults_on(table, resolved) if one.links)})
             for table in self._targets
         ]
 
@@ -94,20 +96,20 @@ class Aims:
         resolved = [self._resolve(fault.spec()) for fault in faults]
         tables = []
         for table in self.with_links(faults):
-            disks = {fault.disks.get(_name(table)) for fault in resolved}
+            disks = {fault.disks.get(target_name(table)) for fault in resolved}
             disk = {"disk": STRICT if STRICT in disks else True} if any(disks) else {}
-            clock = table.clock or any(fault.needs_clock for fault in _faults_on(table, resolved))
+            clock = table.clock or any(fault.needs_clock for fault in faults_on(table, resolved))
             tables.append(table.model_copy(update={**disk, "clock": clock}))
         return tables
 
 
-def _faults_on(table: TargetTable, faults: Sequence[ResolvedFault]) -> list[ResolvedFault]:
-    return [fault for fault in faults if fault.affects(_name(table))]
+def faults_on(table: TargetTable, faults: Sequence[ResolvedFault]) -> list[ResolvedFault]:
+    return [fault for fault in faults if fault.affects(target_name(table))]
 
 
-def _with_links(table: TargetTable, kinds: set[str]) -> TargetTable:
+def with_links(table: TargetTable, kinds: set[str]) -> TargetTable:
     return table.model_copy(update={"links": len(kinds) == 2 or next(iter(kinds), False)})
 
 
-def _name(table: TargetTable) -> str:
+def target_name(table: TargetTable) -> str:
     return table.name or table.kind

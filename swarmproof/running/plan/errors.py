@@ -105,7 +105,7 @@ def _misplaced_table(kind: str, value: object, place: Sequence[int | str]) -> st
     return ""
 
 
-def _refuse_booleans_as_numbers(written: Any, checked: Any, place: Place, text: str, where: str) -> None:
+def refuse_booleans_as_numbers(written: Any, checked: Any, place: Place, text: str, where: str) -> None:
     """Errors: PlanError if pydantic has turned a `true` in `written` into a 1 in `checked`."""
     parts: Iterable[tuple[int | str, Any, Any]] = ()
     if isinstance(checked, BaseModel):
@@ -121,7 +121,7 @@ def _refuse_booleans_as_numbers(written: Any, checked: Any, place: Place, text: 
             PlacedError(f"{key} = {_shown(written)} in {table} must be a number", place).located(text, where)
         )
     for part, one, other in parts:
-        _refuse_booleans_as_numbers(one, other, (*place, part), text, where)
+        refuse_booleans_as_numbers(one, other, (*place, part), text, where)
 
 
 def _words_for(place: Sequence[int | str]) -> tuple[str, str]:

@@ -12,7 +12,7 @@ from swarmproof.running.plan.literal_braces import (
     is_script_variable,
 )
 from swarmproof.targets.references import (
-    _ADDRESS_FIELDS,
+    ADDRESS_FIELDS,
     Reference,
     broken_pattern,
     inner_ports_in,
@@ -114,7 +114,7 @@ class Graph:
         """Whether `{name.field}` in a program's text can only be a reference."""
         if name not in self._fields:
             return False
-        return field in (*self._fields[name], *_ADDRESS_FIELDS) or self._tables[self._owners[name]].has_inner_ports
+        return field in (*self._fields[name], *ADDRESS_FIELDS) or self._tables[self._owners[name]].has_inner_ports
 
     def _why_unknown(self, name: str, field: str) -> str:
         if name not in self._fields:

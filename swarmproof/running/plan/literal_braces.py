@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
-from swarmproof.targets.references import _reference, keys_in
+from swarmproof.targets.references import keys_in, parse_reference
 
 _OWN_KEY: Final = re.compile(r"port\w*|data|n|name|host|files|nodes|others|\d+|.*\..*")
 _DESTRUCTURING: Final = re.compile(r"\b(?:const|let|var)\s*\{data\}|\(\{data\}\)\s*=>")
@@ -55,7 +55,7 @@ def _why_doubtful(key: str, text: str, fields: Mapping[str, Collection[str]]) ->
         return ""
     with_field = [one.lower() for one in fields if field in fields[one]]
     braces = re.escape(f"{{{key}}}")
-    is_value = re.search(rf"^(?:-*[\w.-]+=)?{braces}(?:$|[/:])|(?://|@){braces}", text) and _reference(key, ())
+    is_value = re.search(rf"^(?:-*[\w.-]+=)?{braces}(?:$|[/:])|(?://|@){braces}", text) and parse_reference(key, ())
     if is_value or difflib.get_close_matches(name.lower(), with_field):
         return f"there is no target {name!r}; {choices(name, fields)}"
     return ""

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from swarmproof.faults.needs import needs_packets, needs_proxy
 from swarmproof.load.fleet.startup.launch import Launch
-from swarmproof.running.plan.aims import _faults_on, _name, _with_links
+from swarmproof.running.plan.aims import faults_on, target_name, with_links
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.outside import LOCAL_HOSTS, assigned_ports, load_addresses, remote_hosts
 from swarmproof.running.plan.schema import Plan
@@ -45,16 +45,19 @@ def choose_network(
     if obstacle := _obstacle(plan, launch or Launch(), isolated) or needs.drawback() or probe():
         if needs.required:
             raise PlanError(f"{next(iter(needs.required.values()))} needs network namespaces, but {obstacle}")
-        proxied = [table for table in tables if _name(table) in wanted and _proxies_peers(table)]
+        proxied = [table for table in tables if target_name(table) in wanted and _proxies_peers(table)]
         warnings = [
-            f"{_name(table)} {'uses the TCP proxy between its nodes' if table in proxied else 'cannot be partitioned'}"
+            f"{target_name(table)} "
+            f"{'uses the TCP proxy between its nodes' if table in proxied else 'cannot be partitioned'}"
             f", as it gets no network namespaces: {obstacle}"
             for table in tables
-            if _name(table) in wanted and plan.network != "proxy"
+            if target_name(table) in wanted and plan.network != "proxy"
         ]
-        tables = [_with_links(one, {PEERS, *one.link_kinds}) if one in proxied else one for one in tables]
+        tables = [with_links(one, {PEERS, *one.link_kinds}) if one in proxied else one for one in tables]
         return NetworkChoice(tables, {}, warnings)
-    tables = [_with_links(one, needs.links_beside_packets(one)) if _name(one) in isolated else one for one in tables]
+    tables = [
+        with_links(one, needs.links_beside_packets(one)) if target_name(one) in isolated else one for one in tables
+    ]
     warnings = [f"{host} cannot be reached from the run's network namespaces" for host in remote_hosts(plan)]
     return NetworkChoice(tables, isolated, warnings)
 
@@ -65,8 +68,8 @@ def why_isolation_may_break(plan: Plan, isolated: Collection[str]) -> str | None
         return f"{hosts[0]} could not be reached from them"
     for table in plan.target:
         texts = " ".join(text for _, text in (*table.templates(), *table.file_templates()))
-        if _name(table) in isolated and texts and "{host}" not in texts and "0.0.0.0" not in texts:
-            return f'{_name(table)} does not use {{host}}; if it listens on 0.0.0.0, set network = "namespaces"'
+        if target_name(table) in isolated and texts and "{host}" not in texts and "0.0.0.0" not in texts:
+            return f'{target_name(table)} does not use {{host}}; if it listens on 0.0.0.0, set network = "namespaces"'
     return None
 
 
@@ -76,7 +79,7 @@ def is_all_in_namespaces(plan: Plan) -> bool:
         isolated = choose_network(plan).isolated
     except PlanError:
         return False
-    return bool(isolated) and all(_name(one) in isolated for one in plan.target if NAMESPACES in one.capabilities)
+    return bool(isolated) and all(target_name(one) in isolated for one in plan.target if NAMESPACES in one.capabilities)
 
 
 class _Needs:
@@ -93,7 +96,7 @@ class _Needs:
             raise PlanError(f'network = "namespaces" needs a target of kind {" or ".join(kinds_with(NAMESPACES))}')
 
     def _consider(self, table: TargetTable, *, by_hand: bool) -> None:
-        name, faults = _name(table), _faults_on(table, self._faults)
+        name, faults = target_name(table), faults_on(table, self._faults)
         between_nodes = [fault.spec for fault in faults if fault.links == PEERS]
         reasons = [fault.spec.what for fault in faults if needs_packets(fault.spec)]
         reasons += [] if _proxies_peers(table) else [spec.what for spec in between_nodes]
@@ -121,7 +124,7 @@ class _Needs:
     def with_sources(self, wanted: Mapping[str, str]) -> dict[str, str]:
         """Add the source of each fault on an isolated target: only a separate address distinguishes its packets."""
         isolated = dict(wanted)
-        pending = [_name(table) for table in self._plan.target if _name(table) in wanted]
+        pending = [target_name(table) for table in self._plan.target if target_name(table) in wanted]
         while pending:
             name = pending.pop()
             for spec, source in ((fault.spec, fault.source) for fault in self._faults if fault.affects(name)):
@@ -135,8 +138,8 @@ class _Needs:
 
     def links_beside_packets(self, table: TargetTable) -> set[str]:
         """An isolated target keeps its client links only if the plan asks for them, or a fault needs the proxy."""
-        (written,) = (one for one in self._plan.target if _name(one) == _name(table))
-        is_needed = any(needs_proxy(fault.spec) for fault in _faults_on(written, self._faults))
+        (written,) = (one for one in self._plan.target if target_name(one) == target_name(table))
+        is_needed = any(needs_proxy(fault.spec) for fault in faults_on(written, self._faults))
         return {CLIENTS} if is_needed or CLIENTS in written.link_kinds else set()
 
 
@@ -144,7 +147,7 @@ def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | 
     """The setting of the plan or the command line that rules out namespaces; None if there is none."""
     if plan.network == "proxy":
         return 'the plan has network = "proxy"'
-    nodes = sum(len(table.names_among(plan.target)) for table in plan.target if _name(table) in isolated)
+    nodes = sum(len(table.names_among(plan.target)) for table in plan.target if target_name(table) in isolated)
     if nodes > MAX_NAMESPACES:
         return f"at most {MAX_NAMESPACES} processes can have one, and {nodes} would need one"
     if launch.expect_workers:
@@ -157,10 +160,12 @@ def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | 
         return "metrics are then served only on 127.0.0.1; remove --metrics-host and use an SSH tunnel"
     for table in plan.target:
         if PACKETS in table.capabilities and NAMESPACES not in table.capabilities:
-            return f"{_name(table)} has a network of its own, which cannot be reached from them"
+            return f"{target_name(table)} has a network of its own, which cannot be reached from them"
         if table._outside_address and table._outside_address[0] not in LOCAL_HOSTS:
-            return f"the external target {_name(table)} cannot be reached from them; use a tunnel on 127.0.0.1"
-    moved = {port: _name(one) for one in plan.target if _name(one) in isolated for port in assigned_ports([one])}
+            return f"the external target {target_name(table)} cannot be reached from them; use a tunnel on 127.0.0.1"
+    moved = {
+        port: target_name(one) for one in plan.target if target_name(one) in isolated for port in assigned_ports([one])
+    }
     for host, port in load_addresses(plan):
         if host not in LOCAL_HOSTS:
             return f"the load's host {host} cannot be reached from them; use a reference, or a tunnel on 127.0.0.1"

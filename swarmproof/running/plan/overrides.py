@@ -6,7 +6,7 @@ from typing import Any, NamedTuple, TypeVar
 from pydantic import ValidationError
 
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
-from swarmproof.judge.checks.performance.limits import ThresholdError, _table, split_limits
+from swarmproof.judge.checks.performance.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.claims import known_claims
 from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.load.fleet.startup.plan_options import read_options
@@ -67,7 +67,7 @@ def override(plan: Plan, given: Overrides) -> Plan:
             raise PlanError(f"--claims {given.claims!r} must be one of: {', '.join(known_claims())}")
         changes["claims"] = claims
     if given.thresholds:
-        changes["thresholds"] = _table([*plan.thresholds.items(), *_typed_limits(given.thresholds)])
+        changes["thresholds"] = limit_table([*plan.thresholds.items(), *typed_limits(given.thresholds)])
     if given.tolerate:
         changes["tolerate"] = [
             *plan.tolerate,
@@ -117,7 +117,7 @@ def _kubernetes(table: KubernetesTable | None, settings: Sequence[str]) -> Kuber
         raise PlanError(f"--kubernetes {first['loc'][0]}: {first['msg'].removeprefix('Value error, ')}") from error
 
 
-def _typed_limits(texts: Sequence[str]) -> list[tuple[str, str]]:
+def typed_limits(texts: Sequence[str]) -> list[tuple[str, str]]:
     """The figures and bounds of `--threshold`, each of which may have several between semicolons. Errors: PlanError."""
     tables = [parsed("--threshold ", split_limits, text) for text in texts]
     if not all(tables):

@@ -3,7 +3,7 @@
 import tomllib
 from contextlib import suppress
 
-from swarmproof.judge.checks.performance.limits import _as_written, _table
+from swarmproof.judge.checks.performance.limits import as_written, limit_table
 from swarmproof.running.plan.errors import PlacedError
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.plan.toml import dump_toml
@@ -21,7 +21,9 @@ def without_server(name: str, plan: Plan, text: str) -> tuple[str, list[str]]:
     """Return the plan's text without its target and all that depends on it, and warnings about what is left out."""
     values = {key: value for key, value in tomllib.loads(text).items() if key not in ("target", "fault")}
     values["title"] = f"The load of {name}, against the server of --host"
-    values["thresholds"] = _as_written(_table((limit.left, limit.right) for limit in plan._limits if not limit.phase))
+    values["thresholds"] = as_written(
+        limit_table((limit.left, limit.right) for limit in plan._limits if not limit.phase)
+    )
     values["load"].get("options", {}).pop("alone", None)  # the given server may have other clients
     warnings = [f"the threshold '{limit}' is left out: it needs a fault" for limit in plan._limits if limit.phase]
     if plan.fault:

@@ -25,23 +25,23 @@ from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.variants import use_of
-from swarmproof.judge.checks.performance.limits import MEMORY, Limit, _table, read_limit, split_limit
+from swarmproof.judge.checks.performance.limits import MEMORY, Limit, limit_table, read_limit, split_limit
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.judge.observations.tolerance_subjects import OF_SERVICES, unknown_subjects
 from swarmproof.records.run.run_info import EvidenceBounds
 from swarmproof.records.workloads import installed
-from swarmproof.running.plan.errors import PlacedError, PlanError, _refuse_booleans_as_numbers, sentence_for
+from swarmproof.running.plan.errors import PlacedError, PlanError, refuse_booleans_as_numbers, sentence_for
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
 from swarmproof.running.plan.load_tables import KubernetesTable, LoadTable, StageTable
 from swarmproof.running.plan.redacted import read_values
 from swarmproof.running.plan.services import Services
 from swarmproof.running.plan.text import read_plan_text
-from swarmproof.running.plan.variables import _Expansion
+from swarmproof.running.plan.variables import Expansion
 from swarmproof.targets.references import Reference
-from swarmproof.targets.runtime.guard import _needs_privileges
-from swarmproof.targets.stores.systems import _EXTERNAL, SYSTEMS
+from swarmproof.targets.runtime.guard import needs_privileges
+from swarmproof.targets.stores.systems import RUNS_ELSEWHERE, SYSTEMS
 from swarmproof.targets.tables import STRICT, TABLES, PathText, Port, TargetTable
 
 BUILT_IN_PACKAGE = "swarmproof.running.plans"
@@ -152,7 +152,7 @@ class Plan(BaseModel):
     def _one_entry_each(cls, written: Any) -> Any:
         """Turn a list of whole limits, or the lists of a figure, into one entry for each limit."""
         if isinstance(written, list) and all(isinstance(one, str) for one in written):
-            return _table(map(split_limit, written))
+            return limit_table(map(split_limit, written))
         if not isinstance(written, dict) or not any(isinstance(one, list) for one in written.values()):
             return written
         pairs = []
@@ -161,7 +161,7 @@ class Plan(BaseModel):
             if not rights or not all(isinstance(right, str) for right in rights):
                 raise ValueError(f'{left} needs limits such as "< 50ms" or ["> 1000/s", "< 5000/s"]')
             pairs += [(left, str(right)) for right in rights]
-        return _table(pairs)
+        return limit_table(pairs)
 
     @field_validator("thresholds")
     @classmethod
@@ -228,7 +228,7 @@ class Plan(BaseModel):
             known = dict.fromkeys(
                 name
                 for table in self.target
-                if _EXTERNAL not in table.capabilities and (members := table.names_among(self.target))
+                if RUNS_ELSEWHERE not in table.capabilities and (members := table.names_among(self.target))
                 for name in (table.name or table.kind, *members, *table.companions)
             )
             if limit.operation not in known:
@@ -251,7 +251,7 @@ class Plan(BaseModel):
             try:
                 for table in self.target:
                     table.check_command(text, kind)
-                    if (place[0], kind) == ("fault", COMMAND) or _needs_privileges(text):
+                    if (place[0], kind) == ("fault", COMMAND) or needs_privileges(text):
                         table._check_unrouted(text)
             except ValueError as error:
                 raise PlacedError(str(error), place) from error
@@ -365,7 +365,7 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
 
 def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
     """Parse and validate a plan whose files are in `folder`. Raises PlanError, which starts with `where`."""
-    expansion = _Expansion(read_values(text, where, folder), text, where)
+    expansion = Expansion(read_values(text, where, folder), text, where)
     remember(expansion.result)
     plan = check_plan(expansion.result, text, where, folder)
     graph = plan._services.graph
@@ -383,5 +383,5 @@ def check_plan(values: Mapping[str, Any], text: str, where: str, folder: Path | 
         plan = Plan.model_validate(values, context={"folder": folder})
     except ValidationError as error:
         raise PlanError(sentence_for(error, _MODELS, TARGET_KINDS, text, where)) from error
-    _refuse_booleans_as_numbers(values, plan, (), text, where)
+    refuse_booleans_as_numbers(values, plan, (), text, where)
     return plan

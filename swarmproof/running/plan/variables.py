@@ -33,10 +33,10 @@ _AS_ADDRESS: Final = re.compile(
 
 def with_variables(values: Mapping[str, Any], text: str, where: str) -> dict[str, Any]:
     """The parsed `text` with its variables replaced. Errors: PlanError with the line of one that is not set."""
-    return _Expansion(values, text, where).result
+    return Expansion(values, text, where).result
 
 
-class _Expansion:
+class Expansion:
     """`result`: the values with their variables replaced; `warnings`: about those that were not."""
 
     def __init__(self, values: Mapping[str, Any], text: str, where: str) -> None:

@@ -29,7 +29,7 @@ from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of, write_atomically
-from swarmproof.report.junit import _render_single_case
+from swarmproof.report.junit import render_single_case
 from swarmproof.report.junit_file import requested_junit_file
 from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
@@ -301,6 +301,6 @@ class Series:
         verdict = {EXIT_VALID: "valid", EXIT_INVALID: "invalid", EXIT_THRESHOLD: "missed"}.get(summary.exit_code)
         reason = redact(f"{summary.headline}: {summary.lead}")
         try:
-            write_atomically(self._junit, _render_single_case(self._command, verdict or "unknown", reason))
+            write_atomically(self._junit, render_single_case(self._command, verdict or "unknown", reason))
         except OSError as error:
             self._printer.warn(f"cannot write {self._junit}: {error.strerror or error}")

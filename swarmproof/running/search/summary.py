@@ -14,7 +14,7 @@ from urllib.parse import quote
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
 from swarmproof.core.redaction import redact, redact_data
-from swarmproof.judge.verdict import _NOTHING_CLAIMED
+from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.records.storage.formats import SUMMARY_FORMAT
 from swarmproof.report import markdown
@@ -77,7 +77,7 @@ class Summary:
         # A run without a fault leaves out the thresholds about faults, so one run does not speak for the others.
         checked = [trial for trial in trials if trial.exit_code in (EXIT_VALID, EXIT_THRESHOLD)]
         if with_claims and checked and all(trial.claims_nothing for trial in checked):
-            clauses.append(_NOTHING_CLAIMED)
+            clauses.append(NOTHING_CLAIMED)
         items = ["\n".join([f"{one.number:03} {one.label}", *one.reservations]) for one in noted]
         return replace(
             self,

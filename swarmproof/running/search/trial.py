@@ -5,15 +5,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.core.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.observations.rules import NOTED
-from swarmproof.judge.verdict import _NOTHING_CLAIMED
+from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
 from swarmproof.running.api.result import RunResult
 from swarmproof.running.search.violations import violations_of
 
-SEVERITY: Final = _BY_SEVERITY
+SEVERITY: Final = BY_SEVERITY
 
 
 @dataclass
@@ -55,7 +55,7 @@ class Trial:
     @property
     def claims_nothing(self) -> bool:
         """Whether it passed without a ledger, an invariant or a threshold."""
-        return self.exit_code == EXIT_VALID and _NOTHING_CLAIMED in self.reason
+        return self.exit_code == EXIT_VALID and NOTHING_CLAIMED in self.reason
 
     @property
     def reason(self) -> str:

@@ -12,10 +12,10 @@ from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultSpec
-from swarmproof.judge.checks.performance.limits import _as_written, _table
+from swarmproof.judge.checks.performance.limits import as_written, limit_table
 from swarmproof.judge.outages.impact import RECOVERY_BOUND_S
 from swarmproof.load.fleet.startup.launch import Launch
-from swarmproof.running.api.execution import _OpenedPlan, for_host, open_plan, plan_file
+from swarmproof.running.api.execution import OpenedPlan, for_host, open_plan, plan_file
 from swarmproof.running.api.options import as_json
 from swarmproof.running.plan.networks import is_all_in_namespaces
 from swarmproof.running.plan.overrides import Overrides, override
@@ -45,7 +45,7 @@ class BasePlan:
         source: str,
         overrides: Overrides,
         launch: Mapping[str, Any] | None = None,
-        opened: _OpenedPlan | None = None,
+        opened: OpenedPlan | None = None,
     ) -> "BasePlan":
         """Open any plan that `swarmproof run` takes, unless it is `opened`, and apply overrides. Raises PlanError."""
         name, written, text, folder = for_host(source, opened or open_plan(source), overrides.host)
@@ -89,7 +89,7 @@ class BasePlan:
         values = copy.deepcopy(self.values)
         values["load"] |= {"run_time": f"{run_time_s}s", **load}
         kept = [(one.left, one.right) for one in self.plan._limits if faults or not one.needs_a_fault]
-        thresholds = _as_written(_table(kept))
+        thresholds = as_written(limit_table(kept))
         values |= {"title": title, "fault": list(map(self._table_of, faults)) or None, "thresholds": thresholds or None}
         without_none: Values = as_json(values, "plan")
         return without_none
@@ -115,7 +115,7 @@ def with_changes(values: Mapping[str, Any], before: Mapping[str, Any], after: Ma
         if key in ("target", "fault", "folder") or value == before.get(key):
             continue
         if key == "thresholds" and "load" in after and isinstance(value, dict):
-            changed[key] = _as_written(value)
+            changed[key] = as_written(value)
         elif isinstance(value, dict):
             changed[key] = with_changes(changed.get(key, {}), before.get(key) or {}, value)
         else:

@@ -23,7 +23,7 @@ from swarmproof.records.run.service_kinds import (
 )
 from swarmproof.targets.runtime.exit_status import ExitStatus
 from swarmproof.targets.runtime.node import Node, State
-from swarmproof.targets.runtime.usage import _Descendant, _descendants
+from swarmproof.targets.runtime.usage import Descendant, descendants
 
 #: A child that ends sooner was a job, not a worker.
 _LONG_LIVED_NS: Final = 2 * NS_PER_S
@@ -48,8 +48,8 @@ _ERROR_CODE: Final = re.compile(rb"\bexit(?:ed with '?(?:exit)?)? ?(?:code|statu
 
 
 @dataclass(slots=True)
-class _Child:
-    process: _Descendant
+class Child:
+    process: Descendant
     seen_ns: int
     #: The size of the log when it was last seen alive.
     log_bytes: int
@@ -68,7 +68,7 @@ class _Place:
     """A child from before the load, or its successor: any other child that runs the same program."""
 
     program: str
-    holder: _Child | None
+    holder: Child | None
     is_original: bool = True
     vacant_ns: int = 0
     #: How the last holder crashed, if that is known.
@@ -83,10 +83,10 @@ class ChildWatch:
     def __init__(self, node: Node, load_start_ns: int, follows_fault: Callable[[], bool]) -> None:
         self._node, self._load_start_ns, self._follows_fault = node, load_start_ns, follows_fault
         self._starts = node.starts
-        self._children: dict[tuple[int, int], _Child] = {}
+        self._children: dict[tuple[int, int], Child] = {}
         self._places: list[_Place] | None = None
         #: Those that had ended at the last poll, with their places. Their parent has until the next one to log why.
-        self._ended: list[tuple[_Child, _Place | None]] = []
+        self._ended: list[tuple[Child, _Place | None]] = []
         self._found: list[Observation] = []
         self._not_checked: dict[str, None] = {}
         self._polled_ns, self._is_running = 0, False
@@ -94,7 +94,7 @@ class ChildWatch:
     def poll(self) -> None:
         node, now_ns = self._node, time.monotonic_ns()
         log_bytes, pid = self._log_size(), node.pid
-        processes = None if pid is None or node.state is not State.RUNNING else _descendants(pid)
+        processes = None if pid is None or node.state is not State.RUNNING else descendants(pid)
         previous_ns, self._polled_ns, self._is_running = self._polled_ns, now_ns, processes is not None
         if processes is None or node.starts != self._starts:
             self._skip(now_ns)
@@ -156,8 +156,8 @@ class ChildWatch:
             for place in self._places or ():
                 place.holder, place.vacant_ns, place.crash = None, now_ns, ""
 
-    def _update(self, child: _Child | None, process: _Descendant, now_ns: int, log_bytes: int) -> _Child:
-        child = child or _Child(process, now_ns, log_bytes, status=ExitStatus(process.pid))
+    def _update(self, child: Child | None, process: Descendant, now_ns: int, log_bytes: int) -> Child:
+        child = child or Child(process, now_ns, log_bytes, status=ExitStatus(process.pid))
         if not process.is_stopped or process.cpu_ticks != child.process.cpu_ticks:
             self._end_stop(child)
         if process.is_stopped and child.stopped_ns is None:
@@ -166,12 +166,12 @@ class ChildWatch:
         child.is_routine |= bool(_ROUTINE.match(process.command))
         return child
 
-    def _end_stop(self, child: _Child) -> None:
+    def _end_stop(self, child: Child) -> None:
         if child.stopped_ns is not None and child.seen_ns - child.stopped_ns >= _STOPPED_NS:
             self._note(PAUSED_CHILD, child, "was stopped for a while", child.stopped_ns, child.seen_ns)
         child.stopped_ns = None
 
-    def _vacate(self, child: _Child, now_ns: int) -> _Place | None:
+    def _vacate(self, child: Child, now_ns: int) -> _Place | None:
         place = next((one for one in self._places or () if one.holder is child), None)
         if place is not None:
             place.holder, place.vacant_ns, place.crash, place.has_finished = None, now_ns, "", False
@@ -193,7 +193,7 @@ class ChildWatch:
         for child, place in ended:
             if child.wait_status is None and child.status is not None:
                 child.wait_status = child.status.read()
-            crash, is_known = _crash_of(child, lines), child.wait_status is not None
+            crash, is_known = crash_of(child, lines), child.wait_status is not None
             was_job = child.is_routine or not (crash or child.is_long_lived)
             if crash:
                 self._note(CRASHED_CHILD, child, crash, ended_ns, ended_ns)
@@ -205,7 +205,7 @@ class ChildWatch:
     def _omit(self, phrase: str) -> None:
         self._not_checked[phrase] = None
 
-    def _note(self, kind: str, child: _Child, what: str, from_ns: int, to_ns: int) -> None:
+    def _note(self, kind: str, child: Child, what: str, from_ns: int, to_ns: int) -> None:
         if len(self._found) < _MAX_OBSERVATIONS:
             text = f"{self._title(child.process.program)} {what}"
             self._found.append(Observation(kind, self._node.name, text, from_ns, to_ns))
@@ -226,7 +226,7 @@ class ChildWatch:
         return []
 
 
-def _crash_of(child: _Child, lines: list[bytes]) -> str:
+def crash_of(child: Child, lines: list[bytes]) -> str:
     """Return how the child crashed, such as "exited with code 1"; "" if nothing shows that it did."""
     if (status := child.wait_status) is not None:
         lines = [b"%d signal %d exit code %d" % (child.process.pid, status & 0x7F, status >> 8)]  # see wait(2)

@@ -19,7 +19,7 @@ from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS, RESTART, 
 from swarmproof.running.watch.child_watch import ChildWatch
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.disks import _is_disk_failure
+from swarmproof.targets.disks import is_disk_failure
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.memory import join, start_or_run
 from swarmproof.targets.runtime.node import Node, State
@@ -122,7 +122,7 @@ class _Service:
             return
         process.wait_until_reported()
         is_reported = bool(self.exits) and self.exits[-1].starts == process.starts
-        if not (is_reported or _is_disk_failure(self.member)) and self.member._is_missing():
+        if not (is_reported or is_disk_failure(self.member)) and self.member._is_missing():
             text = f"{name} was not running at the end: it {process.describe_end()}"
             self.observations.append(Observation(EXIT, name, text))
 
@@ -181,7 +181,7 @@ class ServiceWatch:
     def ends_the_run(self, process: Node) -> bool:
         """Whether the load is pointless after the exit of this process, which has no replica."""
         service = self._services.get(process)
-        if service is None or not service.exits or _is_disk_failure(service.member):
+        if service is None or not service.exits or is_disk_failure(service.member):
             return True
         # The judge needs load until the recovery deadline.
         return not (service.member.recovers or service.exits[-1].follows_fault or self._allows("exits", service.member))
@@ -195,7 +195,7 @@ class ServiceWatch:
         """Record an exit that no fault asked for. Any thread may call it."""
         now_ns = time.monotonic_ns()
         member = next((one for target in self._targets for one in target.members if one.process is process), None)
-        if member is None or _is_disk_failure(member):
+        if member is None or is_disk_failure(member):
             self._failures.append(Observation(FAILED_HARNESS, process.name, in_one_line(message), now_ns))
             return
         service = self._service(member)

@@ -15,11 +15,11 @@ from swarmproof.systems.command.readiness import RUNNING, is_own_probe
 from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context, Target
-from swarmproof.targets.command_lines import _check_program, split_commands, split_words
+from swarmproof.targets.command_lines import check_program, split_commands, split_words
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.references import keys_in
 from swarmproof.targets.rollouts import Version
-from swarmproof.targets.stores.systems import _HTTP, _NOT_HTTP, DATA, LEADER, PEER_LINKS
+from swarmproof.targets.stores.systems import DATA, HTTP, LEADER, NOT_HTTP, PEER_LINKS
 from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
 
 Commands = Annotated[list[list[PathText]], BeforeValidator(split_commands)]
@@ -69,7 +69,7 @@ class CommandTable(DataTable):
     @field_validator("command")
     @classmethod
     def _needs_no_shell(cls, command: str | list[str]) -> str | list[str]:
-        _check_program(command.split() if isinstance(command, str) else command)
+        check_program(command.split() if isinstance(command, str) else command)
         return command
 
     @model_validator(mode="after")
@@ -194,10 +194,10 @@ class CommandTable(DataTable):
         """What the address for its clients shows about their protocol."""
         scheme, has_scheme, _ = (self.host or "").lower().partition("://")
         if not self.host:
-            return {_HTTP} if self.ready.startswith(("http:", f"{{{self._name}.url}}")) else set()
+            return {HTTP} if self.ready.startswith(("http:", f"{{{self._name}.url}}")) else set()
         if not has_scheme or scheme in ("tcp", "ws"):
             return set()
-        return {_HTTP if scheme == "http" else _NOT_HTTP}
+        return {HTTP if scheme == "http" else NOT_HTTP}
 
     def _files(self) -> list[Template]:
         self.read_files(Path())  # a table that is not part of a plan has not read them yet

@@ -20,7 +20,7 @@ from swarmproof.systems.compose.files.definition import Definition, Service
 from swarmproof.systems.compose.files.isolation import differences
 from swarmproof.systems.compose.stack import Stack
 from swarmproof.systems.compose.target import ServiceTarget
-from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.rollouts import Version
 from swarmproof.targets.runtime.guard import Guard
@@ -197,7 +197,7 @@ class ComposeTable(TargetTableBase):
             found.append("`docker compose --profile '*' config` fails, so only selected services' ports are routed")
         return found
 
-    def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+    def _preflight(self, faults: Sequence[FaultUse]) -> list[str]:
         if names := ", ".join(name for name in self.definition.services if name in self._built_by_default):
             return [f"{names}: will build the current source; to test the `image` instead, set build_images = false"]
         return []

@@ -22,8 +22,8 @@ from swarmproof.targets.runtime.process import (
     LOG_NAME,
     STOP_WITHIN_S,
     TAIL_LINES,
-    _last_lines,
     describe_log,
+    last_lines,
     log_tail,
 )
 
@@ -140,10 +140,10 @@ class Container:
         return f"exited with code {self._code}"
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
-        return _last_lines(self.log_path, self.log_offset, count)
+        return last_lines(self.log_path, self.log_offset, count)
 
     def with_log(self, message: str) -> str:
-        lines = self.last_lines() or _last_lines(self.log_path, 0, TAIL_LINES)
+        lines = self.last_lines() or last_lines(self.log_path, 0, TAIL_LINES)
         return f"{message}; {describe_log(self.log_path, lines)}"
 
     def is_stopped_by_kernel(self) -> bool:

@@ -10,7 +10,7 @@ from typing import Any, Final
 from swarmproof.core.redaction.logs import quote_output
 from swarmproof.systems.compose.container import Container
 from swarmproof.systems.compose.engine import EngineError
-from swarmproof.targets.base import _HealthCheck
+from swarmproof.targets.base import HealthCheck
 
 _DEFAULT_INTERVAL_NS: Final = 30_000_000_000
 _DEFAULT_TIMEOUT_NS: Final = 30_000_000_000
@@ -20,7 +20,7 @@ _CHECK_OUTPUT_CHARS: Final = 200
 _MARGIN_S: Final = 0.5
 
 
-def _last_check(container: Container) -> _HealthCheck | None:
+def last_check(container: Container) -> HealthCheck | None:
     """The status alone would mislead: the engine sets it to unhealthy on a pause, until the next check."""
     try:
         details = container.inspect()
@@ -31,10 +31,10 @@ def _last_check(container: Container) -> _HealthCheck | None:
         return None
     last, retries = health["Log"][-1], details["Config"]["Healthcheck"].get("Retries") or _DEFAULT_RETRIES
     is_starting, is_unhealthy = health["Status"] == "starting", health["FailingStreak"] >= retries
-    return _HealthCheck(last["End"], last["ExitCode"] == 0, is_starting, is_unhealthy)
+    return HealthCheck(last["End"], last["ExitCode"] == 0, is_starting, is_unhealthy)
 
 
-def _run_check(container: Container) -> str:
+def run_check(container: Container) -> str:
     """Run the health check now, as the engine would. Returns why it failed, or "". Errors: EngineError."""
     config = container.inspect()["Config"]
     form, *words = config["Healthcheck"]["Test"]
@@ -46,10 +46,10 @@ def _run_check(container: Container) -> str:
         if not isinstance(error.__cause__, TimeoutError):
             raise
         return f"its health check does not end within {timeout_s:g} s"
-    return _describe_failure(code, output) if code else ""
+    return describe_failure(code, output) if code else ""
 
 
-def _describe_failure(code: int, output: str) -> str:
+def describe_failure(code: int, output: str) -> str:
     output = " ".join(quote_output(output).split())[-_CHECK_OUTPUT_CHARS:]
     return f"its health check exits with code {code}" + (f" ({output})" if output else "")
 

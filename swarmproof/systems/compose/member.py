@@ -6,16 +6,16 @@ from collections.abc import Mapping
 from swarmproof.systems.compose.container import EXIT_REPORTED_WITHIN_S, POLL_S, Container
 from swarmproof.systems.compose.engine import EngineError
 from swarmproof.systems.compose.files.definition import Service
-from swarmproof.systems.compose.health import _describe_failure, _last_check, _run_check, check_is_starting
+from swarmproof.systems.compose.health import check_is_starting, describe_failure, last_check, run_check
 from swarmproof.systems.compose.inspection import listeners, stays_open
-from swarmproof.targets.base import LOOPBACK, Member, _HealthCheck
+from swarmproof.targets.base import LOOPBACK, HealthCheck, Member
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.node import State
 
 #: Without a health check or a port, a container is ready when it has run this long.
 RUNNING_FOR_S = 1.0
 #: Those of Delve, Python, Java, Xdebug and Node. They say nothing about whether the service is ready.
-_DEBUGGER_PORTS = frozenset({2345, 40000, 5678, 5005, 9003, 9229})
+DEBUGGER_PORTS = frozenset({2345, 40000, 5678, 5005, 9003, 9229})
 
 
 class _Silent(str):
@@ -58,8 +58,8 @@ class ContainerMember(Member):
     def _has_health_check(self) -> bool:
         return self.process.has_health_check and not self._is_left_out
 
-    def _last_health_check(self) -> _HealthCheck | None:
-        return _last_check(self.process) if self._has_health_check and self.process.state is State.RUNNING else None
+    def _last_health_check(self) -> HealthCheck | None:
+        return last_check(self.process) if self._has_health_check and self.process.state is State.RUNNING else None
 
     def _probe_health(self) -> str:
         if self._is_left_out or self.service.is_job:
@@ -67,7 +67,7 @@ class ContainerMember(Member):
         if self.process.is_stopped_by_kernel():
             return "it is paused"
         if self.process.has_health_check:
-            return _run_check(self.process)
+            return run_check(self.process)
         if not self.listens():
             return "it no longer listens on a port that the plan uses"
         return self._silence() if self._is_server else ""
@@ -130,7 +130,7 @@ class ContainerMember(Member):
 
     def _ports_to_await(self) -> list[int]:
         tcp = [port for port, protocol in self.service.declared if protocol == "tcp"]
-        return [] if self._may_stay_silent else [port for port in tcp if port not in _DEBUGGER_PORTS]
+        return [] if self._may_stay_silent else [port for port in tcp if port not in DEBUGGER_PORTS]
 
     def _unmet(self) -> str:
         """Why it is not ready; empty if it is."""
@@ -141,7 +141,7 @@ class ContainerMember(Member):
         if (health := state.get("Health")) and health["Status"] != "healthy":
             if not health.get("Log"):
                 return "its health check has not run yet"
-            return _describe_failure(health["Log"][-1]["ExitCode"], health["Log"][-1]["Output"])
+            return describe_failure(health["Log"][-1]["ExitCode"], health["Log"][-1]["Output"])
         tcp = [port for port, protocol in self.service.ports if protocol == "tcp"]
         if used := [port for port in tcp if port in self.service.used]:
             return next(filter(None, (self._closed(port, state["Pid"]) for port in used)), "")

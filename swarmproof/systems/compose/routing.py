@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.systems.compose.engine import Engine, EngineError
-from swarmproof.systems.compose.files.bypass import _published_by
+from swarmproof.systems.compose.files.bypass import published_by
 from swarmproof.systems.compose.files.definition import Definition
 from swarmproof.targets.base import LOOPBACK, accepts
 from swarmproof.targets.runtime.errors import TargetNotStarted
@@ -109,7 +109,7 @@ def learn_ports_in_use(definition: Definition, engine: Engine) -> None:
                 for port in container.get("Ports") or ():
                     entry = {"published": port.get("PublicPort"), "target": port["PrivatePort"]}
                     entry |= {"protocol": port["Type"], "host_ip": port.get("IP", "")}
-                    definition.real._published.append(_published_by(service, entry))
+                    definition.real._published.append(published_by(service, entry))
 
 
 def _refuse_if_in_use(routes: Sequence[Route], why: str) -> None:

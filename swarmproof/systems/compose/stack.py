@@ -14,7 +14,7 @@ from pathlib import Path
 from swarmproof.systems.compose import cleanup, routing
 from swarmproof.systems.compose.container import Container
 from swarmproof.systems.compose.engine import find_engine
-from swarmproof.systems.compose.files.definition import Definition, Service, _has_job_name
+from swarmproof.systems.compose.files.definition import Definition, Service, has_job_name
 from swarmproof.systems.compose.files.isolation import isolate, split_folders
 from swarmproof.systems.compose.member import ContainerMember
 from swarmproof.systems.compose.network.control import ContainerNetwork
@@ -23,7 +23,7 @@ from swarmproof.systems.compose.startup import Startup
 from swarmproof.targets.base import LOOPBACK, Context, Target
 from swarmproof.targets.runtime.node import Node
 from swarmproof.targets.runtime.process import KILL_WITHIN_S, LOG_NAME
-from swarmproof.targets.runtime.sockets.ports import _withhold, free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports, withhold
 from swarmproof.targets.runtime.sockets.redirect_trial import why_unavailable
 
 _IMPORT_ROOT = Path(__file__).parents[3]
@@ -47,7 +47,7 @@ class Stack(Target):
         self._definition, self._around = definition, around
         routing.learn_ports_in_use(definition, self.engine)
         self._routes = routing.routes_of(definition)
-        _withhold(route.port for route in self._routes)
+        withhold(route.port for route in self._routes)
         self._held_ports = ExitStack()
         #: Set by a search for its runs: a JSON object of the images that it has built, by service.
         self._images_variable = f"SWARMPROOF_IMAGES_{name.encode().hex()}"
@@ -178,7 +178,7 @@ class Stack(Target):
         member = self.instances[container.name]
         if member.has_completed and not member.process.was_signalled:
             # A worker may also exit with 0 when a fault takes its database away.
-            if _has_job_name(member.service.name) or not self._around.has_had_fault():
+            if has_job_name(member.service.name) or not self._around.has_had_fault():
                 self._note_job(member)
                 return
             message += "; if it is a one-shot job, list it in `jobs`"

@@ -1,10 +1,10 @@
 """A dependency that the plan does not start, such as a payment sandbox."""
 
-from swarmproof.targets.stores.systems import _EXTERNAL, System
+from swarmproof.targets.stores.systems import RUNS_ELSEWHERE, System
 
 EXTERNAL = System(
     table=f"{__name__}.config:ExternalTable",
-    capabilities=frozenset({_EXTERNAL}),
+    capabilities=frozenset({RUNS_ELSEWHERE}),
     needs_plan=True,
     scenarios=(),
     protocol="",

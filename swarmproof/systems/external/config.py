@@ -12,7 +12,7 @@ from swarmproof.systems.external.target import ExternalTarget
 from swarmproof.systems.external.url import parse_url
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.network.links import CLIENTS
-from swarmproof.targets.stores.systems import _HTTP, _NOT_HTTP
+from swarmproof.targets.stores.systems import HTTP, NOT_HTTP
 from swarmproof.targets.tables import PathText, Port, TargetTableBase
 
 
@@ -47,7 +47,7 @@ class ExternalTable(TargetTableBase):
 
     @property
     def capabilities(self) -> Set[str]:
-        return {*super().capabilities, _HTTP if parse_url(self.url).is_http else _NOT_HTTP}
+        return {*super().capabilities, HTTP if parse_url(self.url).is_http else NOT_HTTP}
 
     @property
     def link_kinds(self) -> frozenset[str]:

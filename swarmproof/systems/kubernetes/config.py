@@ -17,7 +17,7 @@ from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
-from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.kubernetes_api import ApiError, Cluster, Namespace, Object, Permission
 from swarmproof.targets.rollouts import Version
 from swarmproof.targets.runtime.errors import TargetError
@@ -151,7 +151,7 @@ class KubernetesTable(TargetTableBase):
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         return list(isolation.differences(self.definition, self._names)) if self._names else []
 
-    def _preflight(self, faults: Sequence[_FaultUse]) -> list[str]:
+    def _preflight(self, faults: Sequence[FaultUse]) -> list[str]:
         self.definition.planned_faults = [fault for fault in faults if preflight.concerns(self.definition, fault)]
         lines = preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
         if self._names:

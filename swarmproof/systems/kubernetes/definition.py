@@ -9,7 +9,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.running.plan.literal_braces import choices
 from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Cluster, Object
 
 DEPLOYMENT: Final = "Deployment"
@@ -70,7 +70,7 @@ class Definition:
         #: The ports of Services that the plan refers to.
         self.used_ports: set[tuple[str, int]] = set()
         #: The plan's faults on these workloads, and the image of the agents that some of them need.
-        self.planned_faults: Sequence[_FaultUse] = ()
+        self.planned_faults: Sequence[FaultUse] = ()
         self.fault_image = ""
         #: A large namespace asks for each Service once for each workload.
         self._endpoints: dict[tuple[str, int], list[str]] = {}

@@ -12,7 +12,7 @@ from swarmproof.systems.kubernetes.agent.signals import Kill, Pause
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.deletion import Delete
 from swarmproof.systems.kubernetes.deploys import rollout
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Permission
 from swarmproof.targets.rollouts import shown_command
 from swarmproof.targets.runtime.errors import TargetError
@@ -31,10 +31,10 @@ class PodFault(Variant):
     #: Options of the catalogue's kind that cannot hold, each with the reason.
     refused_options: Mapping[str, str] = field(default_factory=dict)
 
-    def permissions_for(self, use: _FaultUse, definition: Definition) -> Sequence[Permission]:
+    def permissions_for(self, use: FaultUse, definition: Definition) -> Sequence[Permission]:
         return self.permissions
 
-    def describe(self, use: _FaultUse) -> Sequence[str]:
+    def describe(self, use: FaultUse) -> Sequence[str]:
         return [self.touches.format(targets=", ".join(use.targets))]
 
     def why_not(self, spec: FaultSpec) -> str:
@@ -45,7 +45,7 @@ class PodFault(Variant):
 
 
 class _Rollout(PodFault):
-    def permissions_for(self, use: _FaultUse, definition: Definition) -> Sequence[Permission]:
+    def permissions_for(self, use: FaultUse, definition: Definition) -> Sequence[Permission]:
         """Errors: TargetError if the workload cannot be rolled out."""
         name = use.targets[0]
         try:
@@ -55,7 +55,7 @@ class _Rollout(PodFault):
         except TargetError as error:
             raise TargetError(f"{use.kind} {name}: {error}") from error
 
-    def describe(self, use: _FaultUse) -> Sequence[str]:
+    def describe(self, use: FaultUse) -> Sequence[str]:
         version = version_of(use.options)
         where = "on this machine" if version.migrates_locally else "as a Job"
         steps = [f"run `{shown_command(words)}` {where}, which cannot be undone" for words in version.migration]

@@ -10,7 +10,7 @@ from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.targets.base import Member
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.node import Child, Delivery, Node, Result, State, Usage
-from swarmproof.targets.runtime.process import LOG_NAME, TAIL_LINES, _last_lines
+from swarmproof.targets.runtime.process import LOG_NAME, TAIL_LINES, last_lines
 
 if TYPE_CHECKING:
     from swarmproof.systems.kubernetes.workload import Workload
@@ -62,7 +62,7 @@ class Slot:
         return "has no pod" if self.pod is None else "has not ended"
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
-        return _last_lines(self.log_path, 0, count)
+        return last_lines(self.log_path, 0, count)
 
     def is_stopped_by_kernel(self) -> bool:
         return self.is_paused

@@ -9,7 +9,7 @@ from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.faults import FAULTS
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Permission, labels, registration
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -17,7 +17,7 @@ _ROLES: Final = "deploy/kubernetes/ has a role with what swarmproof needs"
 _NAMESPACES: Final = [Permission(verb, "namespaces") for verb in ("create", "get", "delete")]
 
 
-def check_plan(definition: Definition, namespace: str, faults: Sequence[_FaultUse]) -> list[str]:
+def check_plan(definition: Definition, namespace: str, faults: Sequence[FaultUse]) -> list[str]:
     """Return the lines that say what will be touched. `namespace` need not exist yet. Errors: TargetError."""
     faults = [fault for fault in faults if concerns(definition, fault)]
     if faults:
@@ -40,7 +40,7 @@ def check_plan(definition: Definition, namespace: str, faults: Sequence[_FaultUs
     return [f"Kubernetes context {cluster.context} ({cluster.server}), {where}:", *(f"  will {one}" for one in lines)]
 
 
-def check_fault(definition: Definition, namespace: str, fault: _FaultUse) -> None:
+def check_fault(definition: Definition, namespace: str, fault: FaultUse) -> None:
     """Before each injection, so that removing the label stops further faults. Errors: TargetError."""
     if concerns(definition, fault):
         _check_label(definition)
@@ -49,7 +49,7 @@ def check_fault(definition: Definition, namespace: str, fault: _FaultUse) -> Non
             needs.check(definition, fault)
 
 
-def concerns(definition: Definition, fault: _FaultUse) -> bool:
+def concerns(definition: Definition, fault: FaultUse) -> bool:
     return fault.kind == COMMAND or not definition.workloads.keys().isdisjoint(fault.targets)
 
 
@@ -90,11 +90,11 @@ def _to_run(definition: Definition) -> Iterator[Permission]:
             yield Permission("list", "jobs")
 
 
-def _permissions(fault: _FaultUse, definition: Definition) -> Sequence[Permission]:
+def _permissions(fault: FaultUse, definition: Definition) -> Sequence[Permission]:
     return () if fault.kind == COMMAND else FAULTS[fault.kind].permissions_for(fault, definition)
 
 
-def _describe(fault: _FaultUse) -> Sequence[str]:
+def _describe(fault: FaultUse) -> Sequence[str]:
     if fault.kind == COMMAND:
         return [f"run `{fault.options['command']}`, whose effects swarmproof cannot limit"]
     return FAULTS[fault.kind].describe(fault)

@@ -30,7 +30,7 @@ from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.monitoring.usage import Meter
 from swarmproof.systems.kubernetes.monitoring.watch import Watch
 from swarmproof.systems.kubernetes.workload import POLL_S, Workload
-from swarmproof.targets.base import Context, Target, _FaultUse
+from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.kubernetes_api import ApiError, Object, labels
 from swarmproof.targets.kubernetes_api.registration import Registration
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
@@ -111,7 +111,7 @@ class Stack(Target):
     def _why_missed_by(self, host: str | None) -> str:
         return self.entrances.why_missed_by(host)
 
-    def _permit(self, fault: _FaultUse) -> None:
+    def _permit(self, fault: FaultUse) -> None:
         preflight.check_fault(self.definition, self.namespace.name, fault)
         self.agents.note_injection(fault)
 

@@ -39,7 +39,7 @@ grant create, alter, index, references, drop, select, insert, update, delete on 
 _STATE: Final = "# GALERA saved state\nversion: 2.1\nuuid:    {}\nseqno:   0\nsafe_to_bootstrap: 1\n"
 
 # Best effort, here and for lost updates: Jepsen's analysis of Galera 12.1.2 found both in a cluster.
-_EACH_COMMIT: Final = Advice(
+EACH_COMMIT: Final = Advice(
     "innodb_flush_log_at_trx_commit = 1",
     "https://mariadb.com/kb/en/innodb-system-variables/#innodb_flush_log_at_trx_commit",
     given_up_with=("innodb_flush_log_at_trx_commit=1|3",),
@@ -68,8 +68,8 @@ class GaleraTarget(StoreTarget):
             "https://mariadb.com/kb/en/galera-cluster-system-variables/#wsrep_sync_wait",
             in_force_with=("wsrep_sync_wait=1|3|5|7|9|11|13|15",),  # the lowest bit is for reads
         ),
-        NOT_STORED: _EACH_COMMIT,
-        NOT_SYNCED: _EACH_COMMIT,
+        NOT_STORED: EACH_COMMIT,
+        NOT_SYNCED: EACH_COMMIT,
     }
 
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:

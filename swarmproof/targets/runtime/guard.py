@@ -37,7 +37,7 @@ HAS_KEEPERS = sys.platform.startswith("linux")
 _Job = tuple[Callable[[], ProcessTree], "Future[ProcessTree]"]
 
 
-def _needs_privileges(command: str) -> bool:
+def needs_privileges(command: str) -> bool:
     """Whether a command line uses sudo or the like, which a process with redirected ports cannot."""
     return os.geteuid() != 0 and bool(re.search(r"(?<![\w.-])(sudo|doas|pkexec)\s", command))
 
@@ -210,7 +210,7 @@ class Guard:
             self._is_redirecting = True
 
     def _redirection(self, command: Sequence[str]) -> object:
-        if not (self._redirects and self._is_redirecting) or _needs_privileges(" ".join(command)):
+        if not (self._redirects and self._is_redirecting) or needs_privileges(" ".join(command)):
             return None
         return [self._redirects, local_hosts()]
 

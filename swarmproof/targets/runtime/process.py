@@ -43,7 +43,7 @@ def log_tail(path: Path, offset: int = 0) -> str:
     return ""
 
 
-def _last_lines(path: Path, offset: int, count: int) -> list[str]:
+def last_lines(path: Path, offset: int, count: int) -> list[str]:
     """The last lines after `offset`, without secrets; none if the log cannot be read."""
     with contextlib.suppress(OSError), path.open("rb") as log:
         return list(deque(read_tail(log, TAIL_BYTES, offset).splitlines(), maxlen=count))
@@ -163,7 +163,7 @@ class ChildProcess:
 
     def last_lines(self, count: int = TAIL_LINES) -> list[str]:
         """The last lines of the log that this start of the process wrote, without secrets."""
-        return _last_lines(self.log_path, self._log_offset_bytes, count)
+        return last_lines(self.log_path, self._log_offset_bytes, count)
 
     # Its life.
 

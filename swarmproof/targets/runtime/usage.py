@@ -30,7 +30,7 @@ class _Times(NamedTuple):
     ignores_children: bool = False
 
 
-class _Descendant(NamedTuple):
+class Descendant(NamedTuple):
     """A process of a node other than its main one."""
 
     pid: int
@@ -94,7 +94,7 @@ class UsageMeter:
         self._last, self._ended_ticks = now, max(0, ended - reaped)
 
 
-def _descendants(main: int) -> list[_Descendant] | None:
+def descendants(main: int) -> list[Descendant] | None:
     """Return what a node's main process has started, with orphans and zombies; None if that cannot be read."""
     if (entry := entry_of(main)) is None:
         return None
@@ -102,7 +102,7 @@ def _descendants(main: int) -> list[_Descendant] | None:
     return [one for pid in _tree(root)[1:] if pid != main and (one := _descendant(pid))]
 
 
-def _descendant(pid: int) -> _Descendant | None:
+def _descendant(pid: int) -> Descendant | None:
     with contextlib.suppress(OSError, ValueError, IndexError):
         command = Path(f"/proc/{pid}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
         head, _, rest = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")
@@ -114,7 +114,7 @@ def _descendant(pid: int) -> _Descendant | None:
         born_ns = time.monotonic_ns() - int(age_s * 1e9)
         # The first thread alone may have ended.
         status = int(fields[49]) if fields[0] in b"ZX" and int(fields[17]) <= 1 else None
-        return _Descendant(pid, started, born_ns, program, command, ticks, fields[0] == b"T", status)
+        return Descendant(pid, started, born_ns, program, command, ticks, fields[0] == b"T", status)
     return None
 
 

@@ -29,7 +29,7 @@ from swarmproof.targets.stores.systems import SYSTEMS
 MAX_ERROR_CHARACTERS = 200
 
 #: Are called with every exception that a store's method raises.
-_error_listeners: list[Callable[[Exception], None]] = []
+error_listeners: list[Callable[[Exception], None]] = []
 
 
 class WrongAnswer(TypeError):
@@ -76,7 +76,7 @@ class Question:
 
 
 def _reply_to(store: Store, error: Exception, *, reads: bool) -> KvReply:
-    for listener in _error_listeners:
+    for listener in error_listeners:
         listener(error)
     if isinstance(error, WrongAnswer):
         return KvReply(ERROR if reads else UNKNOWN, error=str(error))

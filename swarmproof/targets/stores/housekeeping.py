@@ -45,7 +45,7 @@ RETRY_AFTER_S: Final = 0.1
 MAX_ATTEMPTS: Final = 4
 # How the client libraries describe a connection that ended without an answer.
 _DROPPED: Final = re.compile("connection closed by|closed the connection|reset by peer|lost connection", re.IGNORECASE)
-_UNREPORTED: Final = "whatever remove_run() found"
+UNREPORTED: Final = "whatever remove_run() found"
 
 
 class ClusterError(Exception):
@@ -60,7 +60,7 @@ class NoLeader(ClusterError):
     """All nodes that answer are replicas."""
 
 
-class _Unsafe(ClusterError):
+class Unsafe(ClusterError):
     """A run could displace the store's other data."""
 
 
@@ -144,7 +144,7 @@ class Housekeeper:
         survey = Survey()
         for visit in visits:
             if visit.leads and visit.error:
-                raise (_Unsafe if visit.is_unsafe else ClusterError)(f"{visit.address}: {visit.error}")
+                raise (Unsafe if visit.is_unsafe else ClusterError)(f"{visit.address}: {visit.error}")
             found = visit.result or Preflight()
             survey.roles[visit.address] = found.role or visit.role
             survey.creates += [one for one in found.creates if visit.leads and one not in survey.creates]
@@ -198,7 +198,7 @@ class Housekeeper:
             raise ClusterError(f"{mark!r} is not the mark of a run, which has eight hex digits")
         results = self._at_all_leaders(lambda store: store.remove_run(mark))
         phrases = [one for result in results for one in _phrases(result) or ()]
-        return [*phrases, _UNREPORTED] if any(_phrases(result) is None for result in results) else phrases
+        return [*phrases, UNREPORTED] if any(_phrases(result) is None for result in results) else phrases
 
     def _read_anything(self, store: Store) -> None:
         """Many libraries connect and log in only with the first request."""

@@ -41,10 +41,10 @@ DISK_FAULT_FILE: Final = "disk fault file"
 #: Its log compaction is visible in its data folder.
 COMPACTION: Final = "compaction"
 #: The run does not start it, so faults can act only on the way there.
-_EXTERNAL: Final = "external"
+RUNS_ELSEWHERE: Final = "external"
 #: Its clients are known to speak plain HTTP/1, or known not to. With neither, only a run can tell.
-_HTTP: Final = "http"
-_NOT_HTTP: Final = "not http"
+HTTP: Final = "http"
+NOT_HTTP: Final = "not http"
 
 #: Those of a typical primary with replicas.
 REPLICATED: Final = frozenset({LEADER, DATA, CLOCK, PEER_LINKS})

@@ -10,21 +10,21 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.judge.run_events import Ints, _EventStream
+from swarmproof.judge.run_events import EventStream, Ints
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import (
-    _CHANGE,
-    _DELETE,
-    _RESOURCE,
-    _SAW,
-    _UNOBSERVED,
-    _UNOBSERVED_EDIT,
-    _VALUES,
+    CHANGE,
     DECLARE,
+    DELETE,
     DETAIL,
     FOUND,
     PROOF,
     READ,
+    RESOURCE,
+    SAW,
+    UNOBSERVED,
+    UNOBSERVED_EDIT,
+    VALUES,
     WITHOUT_SETUP,
     WRITE,
     Reading,
@@ -40,12 +40,12 @@ ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
 REFUSED: Final = 2
 _OUTCOMES: Final = {OK: ACKNOWLEDGED, INFO: INDETERMINATE, FAIL: REFUSED}
-_STEPS: Final = {kind: kind for kind in (_CHANGE, _DELETE, _SAW)}
+_STEPS: Final = {kind: kind for kind in (CHANGE, DELETE, SAW)}
 
-_NOT_PROVED = "the reader was not proved"
+NOT_PROVED = "the reader was not proved"
 
 
-class _Step(NamedTuple):
+class Step(NamedTuple):
     """One thing that was done to an entry: `kind` is the name of its event."""
 
     kind: str
@@ -62,8 +62,8 @@ class _Step(NamedTuple):
     may_repeat: bool = False
 
 
-#: Makes a `_Step` of a tuple with all its fields, in a third of the time.
-_new_tuple: Final = tuple.__new__
+#: Makes a `Step` of a tuple with all its fields, in a third of the time.
+new_tuple: Final = tuple.__new__
 
 
 @dataclass(slots=True)
@@ -121,7 +121,7 @@ class LedgerHistory:
     #: Why the read is missing or cannot be trusted.
     problem: str = ""
     #: The changes, the deletions and what was passed to `saw`.
-    _steps: list[_Step] = field(default_factory=list)
+    _steps: list[Step] = field(default_factory=list)
     _reads_may_be_stale: bool = False
     #: The statuses that its `refused` lists.
     _refused: list[int] = field(default_factory=list)
@@ -133,16 +133,16 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     ledgers: dict[str, LedgerHistory] = defaultdict(LedgerHistory)
     others: dict[str, list[Event]] = defaultdict(list)
     try:
-        for row in events.rows if isinstance(events, _EventStream) else events:
+        for row in events.rows if isinstance(events, EventStream) else events:
             _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = row
             if (kind := _STEPS.get(what)) is not None:  # in line, because a call for each event is slow
                 key, values = ref[0], ref[1]
-                if type(key) is not str or (values is not None if kind is _DELETE else type(values) is not str):
+                if type(key) is not str or (values is not None if kind is DELETE else type(values) is not str):
                     raise TypeError(f"a {kind} cannot have the value {ref!r}")
-                if kind is _SAW:
+                if kind is SAW:
                     call_ns, request = 0 if ref[2] is None else call_ns - int(ref[2]), intern(ref[3])
                 step = kind, key, values, call_ns, return_ns or LARGEST, _OUTCOMES[status], request or "", len(ref) == 3
-                ledgers[name]._steps.append(_new_tuple(_Step, step))
+                ledgers[name]._steps.append(new_tuple(Step, step))
                 continue
             if what != WRITE:
                 if what == DECLARE:  # before the writes that follow it are misread as damaged
@@ -178,7 +178,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
 
 
 def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
-    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, _VALUES, READ, _RESOURCE)}
+    by_kind: dict[str, list[Event]] = {what: [] for what in (DECLARE, DETAIL, PROOF, FOUND, VALUES, READ, RESOURCE)}
     for event in events:
         if event.what not in by_kind:
             raise ValueError(f"unknown operation {event.what!r}")
@@ -191,30 +191,30 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         ledger.within_s = None if within_s is None else float(within_s)
         ledger._refused += map(int, event.value.get("refused", ()))
         ledger.follows = None if follows is None else str(follows)
-    if retracted := {one.value[0] for one in by_kind[DETAIL] if _UNOBSERVED_EDIT in one.value[3:]}:
+    if retracted := {one.value[0] for one in by_kind[DETAIL] if UNOBSERVED_EDIT in one.value[3:]}:
         ledger._steps = [
-            one._replace(outcome=INDETERMINATE, return_ns=LARGEST) if one.key in retracted and one.kind != _SAW else one
+            one._replace(outcome=INDETERMINATE, return_ns=LARGEST) if one.key in retracted and one.kind != SAW else one
             for one in ledger._steps
         ]
-    _add_details(ledger.writes, [one for one in by_kind[DETAIL] if _UNOBSERVED_EDIT not in one.value[3:]])
+    _add_details(ledger.writes, [one for one in by_kind[DETAIL] if UNOBSERVED_EDIT not in one.value[3:]])
     proofs, reads = by_kind[PROOF], by_kind[READ]
     is_proved = any(proof.status == OK for proof in proofs)
     if proofs and not is_proved:
-        ledger.problem = f"{_NOT_PROVED}: {proofs[-1].error or 'the proof did not finish'}"
+        ledger.problem = f"{NOT_PROVED}: {proofs[-1].error or 'the proof did not finish'}"
     elif not reads:
         ledger.problem = "there was no final read"
     elif reads[-1].status != OK:
         ledger.problem = f"the final read failed: {reads[-1].error or 'it did not finish'}"
     elif not is_proved:
-        ledger.problem = f"{_NOT_PROVED} on an acknowledged write"
-    elif read := _final_read(reads[-1], by_kind[FOUND] + by_kind[_VALUES]):
+        ledger.problem = f"{NOT_PROVED} on an acknowledged write"
+    elif read := _final_read(reads[-1], by_kind[FOUND] + by_kind[VALUES]):
         ledger.read, ledger.problem = read, str(read.how.doubt)
     else:
         ledger.problem = "the record of the final read is incomplete"
-    if by_kind[_RESOURCE]:
+    if by_kind[RESOURCE]:
         from swarmproof.workloads.ledger.checking.resource_history import narrow  # it imports this module
 
-        ledger._resource = narrow(ledger, by_kind[_RESOURCE])
+        ledger._resource = narrow(ledger, by_kind[RESOURCE])
 
 
 def _add_details(writes: Writes, details: list[Event]) -> None:
@@ -231,8 +231,8 @@ def _add_details(writes: Writes, details: list[Event]) -> None:
             ids[ref].append(as_text(server_id))
         if attempts > 1:
             writes.attempts[ref] = attempts
-    for row, ref in enumerate(writes.refs if _UNOBSERVED in writes.causes.values() else ()):
-        if writes.causes.get(ref) == _UNOBSERVED:
+    for row, ref in enumerate(writes.refs if UNOBSERVED in writes.causes.values() else ()):
+        if writes.causes.get(ref) == UNOBSERVED:
             writes.outcomes[row], writes.return_ns[row] = INDETERMINATE, LARGEST
     for row, ref in enumerate(writes.refs if ids else ()):
         if ref in ids:
@@ -250,7 +250,7 @@ def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:
         if (chunk.client, number) != (event.client, fields["number"]):
             continue
         total += len(values)
-        if chunk.what == _VALUES:
+        if chunk.what == VALUES:
             read._values.update(values)
         elif set(map(type, values)) == {str}:
             read.counts.update(values)

@@ -17,10 +17,10 @@ from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, check_user_class
 from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register
-from swarmproof.workloads.ledger.recording.attempts import _GRPC_OK, Statuses, _status_name
+from swarmproof.workloads.ledger.recording.attempts import GRPC_OK, Statuses, status_name
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.observers import observe_from_test_start
-from swarmproof.workloads.ledger.recording.write import Write, Writer, _key_text
+from swarmproof.workloads.ledger.recording.write import Write, Writer, key_text
 
 MAX_NAME_LENGTH: Final = 64
 _SCHEMES: Final = ("http://", "https://", "grpc://", "grpcs://", *PROTOCOL_SCHEMES)
@@ -124,7 +124,7 @@ class Ledger:
         The read must include every edit that was acknowledged before it began. That is taken to be when the user's
         latest reading request began, unless `since` gives it as `time.monotonic()`. Errors: TypeError, ValueError.
         """
-        values, key = self._values_of(value, "saw()"), _key_text(self.name, "a ref or id", ref)
+        values, key = self._values_of(value, "saw()"), key_text(self.name, "a ref or id", ref)
         if since is not None and not 0 <= since <= time.monotonic():
             raise ValueError(f"{self!r}: since= must be an earlier result of time.monotonic()")
         began_ns, request = read_began(self.name, key) if since is None else (int(since * 1e9), "")
@@ -169,10 +169,10 @@ class Ledger:
             first, second, *_ = self._readers
             raise TypeError(f"pass either {first}= or {second}=, not both")
         for argument, function in self._readers.items():
-            _check_function(argument, function, "client", *(["key"] if self.read is None else []))
+            check_function(argument, function, "client", *(["key"] if self.read is None else []))
         if "listen" in self._readers and self.within_s is None:
             raise ValueError('listen= needs the time in which a message must arrive, such as within="3s"')
-        _check_function("login", self.login, "client")
+        check_function("login", self.login, "client")
         if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(_SCHEMES)):
             raise ValueError(f"host= must be a URL that starts with one of {', '.join(_SCHEMES)}")
         check_user_class(self.user)
@@ -183,7 +183,7 @@ class Ledger:
         ):
             raise ValueError("a ledger with follows= has no writes, so acknowledged= and refused= do not apply")
         if both := {
-            *map(_status_name, self.acknowledged & self.refused),
+            *map(status_name, self.acknowledged & self.refused),
             *self.acknowledged_codes & self.refused_codes,
         }:
             raise ValueError(f"status {min(both)} is in both acknowledged= and refused=")
@@ -213,7 +213,7 @@ def _statuses(argument: str, given: Any) -> tuple[frozenset[int], frozenset[str]
         if type(item) is getattr(sys.modules.get("grpc"), "StatusCode", None):
             if argument == "refused" and item.name == "OK":
                 raise ValueError("refused= cannot have the status OK")
-            statuses.add(_GRPC_OK + Code[item.name])
+            statuses.add(GRPC_OK + Code[item.name])
         elif isinstance(item, int) and not isinstance(item, bool):
             statuses.update([int(item)] if 200 <= item <= 599 else [])
             codes.add(str(int(item)))
@@ -227,7 +227,7 @@ def _statuses(argument: str, given: Any) -> tuple[frozenset[int], frozenset[str]
     return frozenset(statuses), frozenset(codes)
 
 
-def _check_function(argument: str, function: Any, *parameters: str) -> None:
+def check_function(argument: str, function: Any, *parameters: str) -> None:
     if function is None:
         return
     expected = f"{argument}= must be a function of ({', '.join(parameters)})"

@@ -11,7 +11,7 @@ from itertools import accumulate
 from typing import Any, Final, NamedTuple
 
 from swarmproof.judge.data.loss_counts import end_ns
-from swarmproof.judge.foreign.error_names import _TAKEN, error_name
+from swarmproof.judge.foreign.error_names import TAKEN, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.models.answers import Answers
 from swarmproof.judge.verdict import Check, plural
@@ -39,7 +39,7 @@ class Grant(NamedTuple):
 def is_refusal(acquire: Event) -> bool:
     """Other failures, such as a refused connection, say nothing about the lock."""
     if acquire.status == FAIL:
-        return acquire.error is None or _TAKEN.fullmatch(error_name(acquire.error)) is not None
+        return acquire.error is None or TAKEN.fullmatch(error_name(acquire.error)) is not None
     return acquire.status == OK and acquire.value is False
 
 

@@ -15,7 +15,7 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction.known import remember_secret
 from swarmproof.core.redaction.names import may_be_secret
-from swarmproof.workloads.ledger.readers.read_client import _use_prior_knowledge
+from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
 from swarmproof.workloads.resources.clients import Call, covered
 from swarmproof.workloads.resources.turns import TURNS
 
@@ -64,7 +64,7 @@ class Login(NamedTuple):
     def session(self) -> "OwnSession":
         session = OwnSession()
         if self.is_http2:
-            _use_prior_knowledge(session, self.base_url)
+            use_prior_knowledge(session, self.base_url)
         session.headers.update(dict(self.headers))
         session.params, session.verify = dict(self.query), self.verify
         session.cert = tuple(self.cert) if isinstance(self.cert, list) else self.cert

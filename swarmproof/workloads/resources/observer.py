@@ -21,7 +21,7 @@ from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
-from swarmproof.workloads.ledger.recording.write import _WATCHED_BLOCKS, MAX_KEY_LENGTH, Write
+from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
 from swarmproof.workloads.resources.api import Api
 from swarmproof.workloads.resources.clients import Call
 from swarmproof.workloads.resources.declaration import Declaration
@@ -198,7 +198,7 @@ class Observer:
     def _block(self, kind: type[Write], call: Call, key: str, values: Mapping[str, Any] | None) -> Write:
         writer = self._ledger._writer_for("write", is_edit=True)
         block = kind(writer, key, (kind, call.method), None if values is None else values_of(values or _NO_FIELD))
-        block._usual.blocks = _WATCHED_BLOCKS  # its client is known
+        block._usual.blocks = WATCHED_BLOCKS  # its client is known
         return block
 
     def _user(self, call: Call) -> str:

@@ -351,7 +351,7 @@ class _Prover:
             return
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
         if read.status == 200:
-            result.deleted_marker = _marker(subject.read.document, read.document)
+            result.deleted_marker = marker(subject.read.document, read.document)
         if read.status == 200 and not result.deleted_marker and self._is_another(subject, read):
             result.operations.append(DELETE)  # under load, the id was given away at once
             result.reuses_ids, result.absent_status = True, 404
@@ -392,7 +392,7 @@ class _Prover:
         return bool(marks and self._objects.routes.assigned) and is_other and any(now for now, _ in shown)
 
 
-def _marker(before: Any, after: Any) -> tuple[str, Any] | None:
+def marker(before: Any, after: Any) -> tuple[str, Any] | None:
     """Return the flag or time that a soft delete has set, with its former value."""
     for path, value in leaves(after):
         old = value_at(before, path)

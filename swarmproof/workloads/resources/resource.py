@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Any
 
 from swarmproof.records.histories.entry_values import MAX_FIELDS
-from swarmproof.workloads.ledger.ledger import Ledger, _check_function
+from swarmproof.workloads.ledger.ledger import Ledger, check_function
 from swarmproof.workloads.resources.clients import WATCHERS, watch_clients
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import token
@@ -61,8 +61,8 @@ class Resource:
             #: The name in checks and tolerances; by default the last word of the path.
             self.name = _default_name(path) if name is None else name
             _validate(fields, update, races, list)
-            _check_function("scope", scope, "client")
-            _check_function("login", login, "client")
+            check_function("scope", scope, "client")
+            check_function("login", login, "client")
             body = _with_scope(example)
             ledger = _ResourceLedger(
                 sys._getframe(1).f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused
@@ -117,7 +117,7 @@ def _validate(fields: Any, update: Any, races: Any, listing: Any) -> None:
     if not isinstance(races, bool):
         raise TypeError("races= is True or False")
     if not isinstance(listing, str):
-        _check_function("list", listing, "client")
+        check_function("list", listing, "client")
     elif not listing.removeprefix("GET ").startswith("/"):
         raise ValueError('list= is a path, such as "GET /notes", or a function of (client)')
 
@@ -126,10 +126,10 @@ def _with_scope(example: Any) -> Callable[[dict[str, Any]], Any] | None:
     if example is None:
         return None
     try:
-        _check_function("example", example)
+        check_function("example", example)
     except TypeError:
         if not callable(example) or inspect.iscoroutinefunction(example):
             raise
-        _check_function("example", example, "scope")
+        check_function("example", example, "scope")
         return lambda scope: example(scope)  # noqa: PLW0108  # for its type
     return lambda _: example()

@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from swarmproof.running.watch.child_watch import _Child, _crash_of
+from swarmproof.running.watch.child_watch import Child, crash_of
 from swarmproof.targets.runtime.exit_status import ExitStatus
-from swarmproof.targets.runtime.usage import _Descendant
+from swarmproof.targets.runtime.usage import Descendant
 from tests.ground_truth.clusters import parent
 from tests.ground_truth.clusters.test_services import CODES, SCENARIO
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
@@ -103,5 +103,5 @@ def test_the_status_of_a_reaped_process_is_known_on_a_python_without_pidfd_open(
     ],
 )
 def test_a_crash_is_read_from_the_log(line, has_crashed):
-    child = _Child(_Descendant(123, 0, 0, "worker", "worker", 0, is_stopped=False, wait_status=None), 0, 0)
-    assert bool(_crash_of(child, [line.encode()])) == has_crashed
+    child = Child(Descendant(123, 0, 0, "worker", "worker", 0, is_stopped=False, wait_status=None), 0, 0)
+    assert bool(crash_of(child, [line.encode()])) == has_crashed

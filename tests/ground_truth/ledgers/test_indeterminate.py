@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.records.histories.ledgers import _CONFIRMED, _DECLINED, STOPPED
+from swarmproof.records.histories.ledgers import CONFIRMED, DECLINED, STOPPED
 from swarmproof.records.histories.operations import INFO
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON
@@ -50,10 +50,10 @@ def add_fault(shop: Any, from_ns: int, healed_ns: int) -> None:
         ("aaam" * 10, "", NOTED),
         ("a" * 20 + "m" * 8 + "a", "", NOTED),
         ("aa" + "s" * 20, "", NOTED),
-        ("aa" + "m" * 20, _DECLINED, NOTED),
+        ("aa" + "m" * 20, DECLINED, NOTED),
         ("aa" + "m" * 20, STOPPED, PLAIN),
-        ("aama", _CONFIRMED, UNDECIDED),
-        ("aasa", _CONFIRMED, NOTED),
+        ("aama", CONFIRMED, UNDECIDED),
+        ("aasa", CONFIRMED, NOTED),
     ],
 )
 def test_indeterminate_writes_are_evidence(tmp_path: Path, pattern: str, cause: str, expected: object) -> None:
@@ -81,7 +81,7 @@ def test_an_invariant_needs_working_ledgers(tmp_path: Path, pattern: str, tolera
 
 def test_a_fault_explains_a_block_that_broke_off(tmp_path: Path) -> None:
     before_ns = time.monotonic_ns()
-    shop = shop_with(tmp_path, "aama", cause=_CONFIRMED)
+    shop = shop_with(tmp_path, "aama", cause=CONFIRMED)
     add_fault(shop, before_ns - 1000, before_ns)
     assert result(shop) == PLAIN
 

@@ -15,7 +15,7 @@ from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.history import read_history
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import Check
-from swarmproof.records.measurements.evidence import _CONNECTS, _USERS_ENDED, _USERS_STARTED
+from swarmproof.records.measurements.evidence import CONNECTS, USERS_ENDED, USERS_STARTED
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 
@@ -36,7 +36,7 @@ class World:
         self.faults: list[FaultRecord] = []
         self.load: dict[str, Any] = {"start_ns": self.ns(0), "end_ns": self.ns(end_s), "users": 0}
         self.facts: dict[str, Any] = {"load": self.load}
-        self.activity: dict[str, Counter[int]] = {key: Counter() for key in (_CONNECTS, _USERS_STARTED, _USERS_ENDED)}
+        self.activity: dict[str, Counter[int]] = {key: Counter() for key in (CONNECTS, USERS_STARTED, USERS_ENDED)}
 
     def ns(self, at_s: float) -> int:
         return int((self.start_s + at_s) * 1e9)
@@ -68,11 +68,11 @@ class World:
         self.load["users"] += count
         for number in range(count):
             at_s, sent = first_s + ramp_s * number / count, 0
-            self._notice(_USERS_STARTED, at_s)
+            self._notice(USERS_STARTED, at_s)
             while at_s < self.end_s:
                 name = script if isinstance(script, str) else script(at_s, sent)
                 if name == STOP:
-                    self._notice(_USERS_ENDED, at_s)
+                    self._notice(USERS_ENDED, at_s)
                     break
                 if name:
                     at_s, sent = self._send(name, at_s, takes()), sent + 1
@@ -88,7 +88,7 @@ class World:
         has_failed |= how == "half fails" and self.rng.random() < 0.5
         ended_s = {"hangs": self.down[1], "times out": at_s + 3}.get(how, at_s) + took_s
         if how == "refuses":
-            self._notice(_CONNECTS, at_s)
+            self._notice(CONNECTS, at_s)
         elif how != "vanishes" and ended_s > self.end_s:
             self.recorder.cancelled(name, self.ns(at_s), self.ns(at_s), self.ns(self.end_s))
         elif how != "vanishes":

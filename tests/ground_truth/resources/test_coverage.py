@@ -5,13 +5,13 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.records.histories.entry_values import values_of
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.workloads.ledger.checking.resource_coverage import blind_deletions
 from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory, _Step
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory, Step
 
 PRESENT = values_of({"title": "a"})
-STEPS = {"read": (_SAW, PRESENT), "404": (_SAW, values_of(None)), "edit": (_CHANGE, PRESENT), "delete": (_DELETE, None)}
+STEPS = {"read": (SAW, PRESENT), "404": (SAW, values_of(None)), "edit": (CHANGE, PRESENT), "delete": (DELETE, None)}
 
 
 @pytest.mark.parametrize(
@@ -42,6 +42,6 @@ def test_only_a_read_just_before_the_deletion_counts(story, unread, missing):
             ledger.writes.return_ns.append(return_ns)
         else:
             kind, values = STEPS[word]
-            ledger._steps.append(_Step(kind, "/a/1", values, call_ns, return_ns, ACKNOWLEDGED, ""))
+            ledger._steps.append(Step(kind, "/a/1", values, call_ns, return_ns, ACKNOWLEDGED, ""))
     found = blind_deletions(ledger, SimpleNamespace(faults=faults))
     assert (len(found.unread), len(found.missing)) == (unread, missing)

@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.report.topics.services import service_series
 from swarmproof.running.search.capacity.finder import Finder
-from swarmproof.running.search.capacity.results import _Result
+from swarmproof.running.search.capacity.results import Result
 from swarmproof.running.search.capacity.step import contents_of
 from tests.ground_truth.search.runs import VISITOR, log_of, open_search, start_cases, write_plan
 
@@ -32,7 +32,7 @@ def confirm(folder, case):
     series, goal = open_search(plan, ["p99 < 5s"], USERS)
     finder = Finder(series, goal)
     step = finder.bracket.passing = finder.bracket.measure(RATE_PER_S, True)
-    return _Result(finder, series).summary(), contents_of(step.trial)
+    return Result(finder, series).summary(), contents_of(step.trial)
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.running.search.capacity.finder import Finder
-from swarmproof.running.search.capacity.results import _Result
+from swarmproof.running.search.capacity.results import Result
 from tests.ground_truth.search.runs import VISITOR, open_search, write_plan
 
 
@@ -17,6 +17,6 @@ def test_only_a_saturated_step_at_the_final_level_counts(tmp_path):
     confirming = finder.bracket.passing = replace(finder.bracket.measure(5, True), generator="")
     for level, is_saturated in ((5, True), (2, False)):
         finder.steps[:] = replace(confirming, level=level, generator="used 99% of a core"), confirming
-        summary = _Result(finder, series).summary()
+        summary = Result(finder, series).summary()
         assert summary.data["generator_saturated"] is is_saturated
         assert ("--workers" in dict(summary.facts).get("limit", "")) is is_saturated

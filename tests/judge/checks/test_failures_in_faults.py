@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.judge.checks.observations import _failed_requests
+from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.run_info import RunInfo
 
@@ -20,4 +20,4 @@ def test_only_a_majority_is_noted(failures, notes):
     store.add(recorder.take())
     kill = SimpleNamespace(requested_ns=1004 * S, healed_ns=1006 * S, title="kill")
     case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], _recovery_bound_s=5)
-    assert ["tolerate failures" in one.text for one in _failed_requests(case)] == [True] * notes
+    assert ["tolerate failures" in one.text for one in failed_requests(case)] == [True] * notes

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.judge import judge
-from swarmproof.judge.checks.performance.limits import _table, split_limits
+from swarmproof.judge.checks.performance.limits import limit_table, split_limits
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Check
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
 from tests.judge.synthetic import S, write_run
@@ -37,7 +37,7 @@ def thresholds(root: Path, written: str) -> Check:
         for _ in range(count):
             recorder.record(name, START, START, START + took_ms * S // 1000, outcome)
     load = {"users": 1, "start_ns": START, "end_ns": START + 2 * S}
-    table = _table(redact_data(split_limits(written)).items())  # as when options are added to a stored plan's
+    table = limit_table(redact_data(split_limits(written)).items())  # as when options are added to a stored plan's
     run = write_run(root, [], start_ns=START, facts={"load": load, "thresholds": table})
     log = LatencyLog(run.latency_dir / "w.msgpack", "w")
     log.append(recorder.take())

@@ -13,11 +13,11 @@ from swarmproof.judge.checks.performance.hidden_waits import why_undecided
 from swarmproof.judge.checks.performance.limits import (
     Limit,
     ThresholdError,
-    _measure_during,
-    _why_inapplicable,
     measure,
+    measure_during,
     read_limit,
     split_limit,
+    why_inapplicable,
 )
 from swarmproof.judge.history import read_history
 from swarmproof.records.measurements.distribution import Distribution
@@ -34,7 +34,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import comparison_markdown
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.search.capacity.goal import Goal, _limits
+from swarmproof.running.search.capacity.goal import Goal, combine_limits
 from swarmproof.running.search.capacity.window import Window
 
 S = 10**9
@@ -87,7 +87,7 @@ def test_figures_and_windows_of_a_metric_leave_the_requests_alone() -> None:
 @pytest.mark.parametrize("text", ["p95{number} < 2s", "p95{wait} < 200", "fail_ratio{number} < 1%", "min{/} > -1"])
 def test_a_limit_that_does_not_fit_is_not_evaluated(text: str) -> None:
     store = add(add(run(), "number", [1]), "wait", [1], (TIME, METRIC, COMPLETE))
-    assert _why_inapplicable(store, limit(text))
+    assert why_inapplicable(store, limit(text))
     assert measured(store, text) is None
 
 
@@ -100,7 +100,7 @@ def test_a_limit_that_fits_nothing_is_refused(text: str) -> None:
 def test_a_name_of_both_a_request_and_a_group_needs_a_prefix() -> None:
     store = add(run("POST checkout", "ws connect"), "checkout", [3], (TIME, GROUP, COMPLETE))
     add(store, "connect", [5], (TIME, "connect", COMPLETE))
-    assert _why_inapplicable(store, limit("max{checkout} < 1s"))
+    assert why_inapplicable(store, limit("max{checkout} < 1s"))
     wanted = {"checkout": None, "metric:checkout": 3, "request:checkout": 0.001, "POST checkout": 0.001}
     wanted |= {"connect": 0.001, "metric:connect": 5}
     assert {name: measured(store, f"max{{{name}}} < 1s") for name in wanted} == wanted
@@ -174,7 +174,7 @@ def test_blocks_in_flight_at_the_heal_are_during_the_fault(took_s: float, wanted
     store = add(run(), "x", [0.1], (TIME, GROUP, COMPLETE))
     add(store, "x", [took_s], (TIME, GROUP, outcome), at=[1011])
     periods, whole = [Period(1005 * S, 1005 * S, 1008 * S)], (SECONDS.start, SECONDS.stop)
-    assert _measure_during(store, limit("max{x} during faults < 5s"), periods, whole) == pytest.approx(wanted)
+    assert measure_during(store, limit("max{x} during faults < 5s"), periods, whole) == pytest.approx(wanted)
 
 
 def test_a_comparison_shows_metrics_only_if_there_are_any() -> None:
@@ -199,7 +199,7 @@ def test_built_in_metrics_do_not_flood_the_console() -> None:
 
 
 def test_capacity_takes_limits_on_numbers() -> None:
-    goal = Goal(_limits([], ["mean{x} > 20", "max{metric:x} < 100"])[0])
+    goal = Goal(combine_limits([], ["mean{x} > 20", "max{metric:x} < 100"])[0])
     assert goal.latency_limit is None
     broken = [
         [one.limit for one in Window(add(run(), "x", [value]), 1000, 1020, 1020).breaches(goal, None)]
@@ -207,7 +207,7 @@ def test_capacity_takes_limits_on_numbers() -> None:
     ]
     assert broken == [[], ["mean{x} > 20"], ["max{metric:x} < 100"]]
     with pytest.raises(PlanError, match="metric:x"):
-        _limits([], ["max{x} < 100"])
+        combine_limits([], ["max{x} < 100"])
 
 
 @pytest.mark.parametrize(
@@ -230,7 +230,7 @@ def test_no_limit_passes_on_a_name_that_redaction_may_have_merged() -> None:
     change = gate.read_change("mean{key ***} > +10%")
     assert [gate.judge_changes([change], base, one)[0].outcome for one in (base, worse)] == [gate.UNKNOWN, gate.FAILED]
     with pytest.raises(PlanError):
-        _limits([], ["p99{key ***} < 1s"])
+        combine_limits([], ["p99{key ***} < 1s"])
 
 
 def test_a_group_outranks_the_last_word_of_a_request() -> None:

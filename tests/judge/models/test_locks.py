@@ -9,7 +9,7 @@ import pytest
 from swarmproof.judge.checker import Asked, checker_of
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
-from swarmproof.users.store.further import _granted
+from swarmproof.users.store.further import granted
 from tests.ground_truth.outages.outage_simulation import World, checked
 
 
@@ -61,7 +61,7 @@ def test_a_refusal_needs_a_holder(events: list[Event], verdict: str) -> None:
 def test_overlapping_holds_of_a_fenced_lock(lease_s: float | None, verdict: str) -> None:
     def grant(token: int) -> Event:
         store: Any = SimpleNamespace(acquire=lambda _: token, lease_s=lease_s)
-        return op(token, "acquire", token, _granted(store, "a"))
+        return op(token, "acquire", token, granted(store, "a"))
 
     check = judged([grant(1), refused(1.1, client=9), grant(2), op(2, "write", 2.1, 2), grant(3)])
     assert (check.verdict, check.evidence.get("overlapping_holds")) == (verdict, None if lease_s else 2)

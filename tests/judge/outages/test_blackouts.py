@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from swarmproof.judge.checks.availability.liveness import _longest_outage
+from swarmproof.judge.checks.availability.liveness import longest_outage
 from swarmproof.judge.outages.history import NO_KEY, ROW, UserHistory
 from swarmproof.judge.outages.impact import Impact, impacts_of
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
@@ -50,7 +50,7 @@ def test_without_a_request_during_the_fault_the_outage_is_unknown(has_history: b
     for offset_s in OFFSETS:
         impact = impact_of(offset_s, [], has_history=has_history, heal_s=heal_s)
         assert (impact.outage_s, impact.recovery_s) == (None, None), offset_s
-        assert _longest_outage([impact], [{"outage_s": 0}]) != "no outage"
+        assert longest_outage([impact], [{"outage_s": 0}]) != "no outage"
 
 
 def test_successes_during_the_fault_show_that_there_was_no_outage() -> None:

@@ -11,7 +11,7 @@ from swarmproof.judge.observations.rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.outages.incidents import Incident, find_incidents
 from swarmproof.load.fleet.recording.destinations import Destinations
 from swarmproof.load.fleet.recording.observers import observing
-from swarmproof.records.measurements.evidence import _CONNECTS, Evidence
+from swarmproof.records.measurements.evidence import CONNECTS, Evidence
 from tests.ground_truth.outages.outage_simulation import STOP, World
 
 
@@ -19,7 +19,7 @@ def incidents_with_a_pause(world: World) -> list[Incident]:
     """No user runs from 6 s to 14 s, while something else in the process connects."""
     world.users(lambda at_s, _: "GET /" if at_s < 6 else STOP, 5, lambda: 0.2)
     world.users("GET /", 5, lambda: 0.2, first_s=14)
-    world.activity[_CONNECTS].update({int(world.start_s) + second: 3 for second in range(30)})
+    world.activity[CONNECTS].update({int(world.start_s) + second: 3 for second in range(30)})
     case = world.case()
     assert case.latency is not None
     return find_incidents(case.latency, case.info.load, 10, world.start_s + 30)
@@ -52,7 +52,7 @@ def test_only_connections_of_the_load_count_as_attempts(is_reader: bool) -> None
         gevent.spawn(work).get()
         destinations.stop()
     destinations.report(evidence)
-    assert bool(evidence.activity[_CONNECTS].total()) != is_reader
+    assert bool(evidence.activity[CONNECTS].total()) != is_reader
 
 
 @pytest.mark.parametrize(("until_s", "kind"), [(30, UNANSWERED_REQUESTS), (2, OPEN_OUTAGE)])

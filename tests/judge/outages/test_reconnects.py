@@ -9,7 +9,7 @@ from swarmproof.judge.checks import invariants, protocol
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
-from swarmproof.records.measurements.evidence import _CONNECTS, DATAGRAM_CONNECTS, Evidence
+from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
@@ -125,7 +125,7 @@ def test_a_script_with_its_own_socket_must_dial_again_to_convict(dials, datagram
     load = Session().send("TCP ping", 20, FOREVER)
     load.evidence.heard.add("TCP ping")
     load.evidence.count_destination(f"127.0.0.1:{port}", 1)
-    load.evidence.activity |= {_CONNECTS: load.seconds(dials), DATAGRAM_CONNECTS: load.seconds(datagrams)}
+    load.evidence.activity |= {CONNECTS: load.seconds(dials), DATAGRAM_CONNECTS: load.seconds(datagrams)}
     assert liveness.check(load.case()).verdict == expected
 
 

@@ -9,7 +9,7 @@ import pytest
 from swarmproof.judge.outages.stalls import Proof, find_stalls
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, STOPPED, StreamWaits
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.stream_life import StreamLife, _streams
+from swarmproof.records.tracking.stream_life import StreamLife, streams
 
 TOKENS = [0.05] * 100
 
@@ -74,7 +74,7 @@ def test_heartbeats_hide_no_pause_of_regular_events(
 ) -> None:
     """Ten streams get the same events, and a heartbeat whenever they have been quiet for `heartbeat_s`."""
     monkeypatch.setattr(recorder.evidence, "streams", StreamWaits())
-    monkeypatch.setattr(_streams, "_names", {})
+    monkeypatch.setattr(streams, "_names", {})
     start_ns = 10**12
     lives = [StreamLife("GET /", start_ns, start_ns) for _ in range(10)]
     for gap_s, at_s in zip(gaps, accumulate(gaps), strict=True):

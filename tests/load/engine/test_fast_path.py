@@ -59,7 +59,7 @@ class Served(Talk):
         self._server.setblocking(True)
         self._server.sendall(data)
         self._server.setblocking(False)
-        self.await_(lambda: not self.connection.is_open or not _bytes_to_read(self.connection._sock))
+        self.await_(lambda: not self.connection.is_open or not bytes_to_read(self.connection._sock))
         gevent.sleep(0)
 
     def enter_fast_path(self) -> bytes:
@@ -78,7 +78,7 @@ class Served(Talk):
         self._server.close()
 
 
-def _bytes_to_read(sock: Any) -> int:
+def bytes_to_read(sock: Any) -> int:
     held = struct.pack("i", 0)
     (number,) = struct.unpack("i", fcntl.ioctl(sock.fileno(), termios.FIONREAD, held))
     return int(number)

@@ -25,7 +25,7 @@ from swarmproof.protocols.websocket import FIN_BINARY, FIN_TEXT, Binary, Text, W
 from swarmproof.users.f00d.user import F00DUser
 from swarmproof.users.websocket.echo import WebSocketEchoUser
 from swarmproof.users.websocket.rpc import WebSocketRpcUser
-from tests.load.engine.test_fast_path import _bytes_to_read
+from tests.load.engine.test_fast_path import bytes_to_read
 from tests.load.in_process import in_process
 
 DEADLINE_S = 30.0
@@ -170,7 +170,7 @@ class Conversation:
     def _send(self, data: bytes) -> None:
         if data:
             self._sock.sendall(data)
-            while self.connection.is_open and _bytes_to_read(self.connection._sock):
+            while self.connection.is_open and bytes_to_read(self.connection._sock):
                 gevent.sleep(0.0005)
 
 

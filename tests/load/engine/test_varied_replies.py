@@ -29,7 +29,7 @@ from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.user import F00DClient
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
-from tests.load.engine.test_fast_path import Served, _bytes_to_read
+from tests.load.engine.test_fast_path import Served, bytes_to_read
 from tests.load.engine.test_receiving import AtOnce
 
 DEPTH = 3
@@ -74,7 +74,7 @@ class Peer(Served):
     def replies(self) -> list[Any]:
         replies: list[Any] = []
         while len(replies) < DEPTH:
-            self.await_(lambda: _bytes_to_read(self._server))
+            self.await_(lambda: bytes_to_read(self._server))
             replies += self.read(self._server.recv(65_536))
         return replies
 

@@ -16,7 +16,7 @@ import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.load.fleet.monitoring.metrics import BUCKETS_S, RunCollector, _buckets
+from swarmproof.load.fleet.monitoring.metrics import BUCKETS_S, RunCollector, cumulative_buckets
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.records.measurements.breakers import BreakerLog
 from swarmproof.records.measurements.histogram import Histogram
@@ -250,7 +250,7 @@ def test_a_port_that_is_taken_is_one_sentence_and_the_run_goes_on(tmp_path: Path
 
 def test_buckets_are_cumulative_and_end_with_all() -> None:
     values_us = np.array([50, 100, 101, 900, 1_000, 40_000, 2_000_000, 50_000_000])
-    buckets = dict(_buckets(Histogram.of(values_us)))
+    buckets = dict(cumulative_buckets(Histogram.of(values_us)))
     assert len(buckets) == len(BUCKETS_S) + 1
     assert buckets["0.0001"] == 2  # 50 and 100 us
     assert buckets["0.001"] == 5
@@ -286,4 +286,4 @@ def test_circuit_breakers_of_all_processes_are_added_up_and_followed(tmp_path: P
 
 
 def test_an_empty_histogram_has_empty_buckets() -> None:
-    assert set(dict(_buckets(Histogram())).values()) == {0.0}
+    assert set(dict(cumulative_buckets(Histogram())).values()) == {0.0}

@@ -304,7 +304,7 @@ def test_every_method_that_writes_csv_rows_is_known() -> None:
         if inspect.isfunction(method) and list(inspect.signature(method).parameters)[1:2] == ["csv_writer"]
     }
     public = {(StatsCSV, name) for name in ("requests_csv", "failures_csv", "exceptions_csv")}
-    assert takes_a_writer - public == set(locust_csv._ROW_WRITERS)
+    assert takes_a_writer - public == set(locust_csv.ROW_WRITERS)
 
 
 def test_the_http_clients_have_what_in_flight_tracking_reads() -> None:

@@ -13,13 +13,13 @@ TICK_NS = 1_000_000  # of gevent's own clock
 
 
 @pytest.fixture(params=["timerfd", "gevent"], autouse=True)
-def no_sleepers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> "dict[Hub, due_sleep._Sleepers]":
+def no_sleepers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> "dict[Hub, due_sleep.Sleepers]":
     if request.param == "gevent":
-        monkeypatch.setattr(due_timer, "_libc", None)
-    elif due_timer._libc is None:
+        monkeypatch.setattr(due_timer, "libc", None)
+    elif due_timer.libc is None:
         pytest.skip("this system has no timerfd")
-    empty: dict[Hub, due_sleep._Sleepers] = {}
-    monkeypatch.setattr(due_sleep, "_sleepers_of", empty)
+    empty: dict[Hub, due_sleep.Sleepers] = {}
+    monkeypatch.setattr(due_sleep, "sleepers_of", empty)
     return empty
 
 
@@ -28,7 +28,7 @@ def sleep(seconds: float) -> None:
 
 
 def sleepers() -> int:
-    return len(due_sleep._sleepers_of[gevent.get_hub()]._heap)
+    return len(due_sleep.sleepers_of[gevent.get_hub()]._heap)
 
 
 def test_sleepers_wake_in_the_order_of_their_times_and_none_early() -> None:

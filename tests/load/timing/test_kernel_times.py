@@ -328,7 +328,7 @@ def test_a_wall_clock_that_was_set_is_not_believed(pair: Pair, monkeypatch: pyte
 
 
 def test_the_two_clocks_agree_again_after_that(pair: Pair) -> None:
-    kernel_times._clocks._ahead_ns += 3600 * S
+    kernel_times.clocks._ahead_ns += 3600 * S
     assert pair.lay_unread_ns() == 0
     assert pair.lay_unread_ns() > 15_000_000
 

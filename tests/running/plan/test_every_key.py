@@ -211,7 +211,7 @@ def arguments_of(table) -> str:
     sys.setprofile(at_constructor)
     try:
         with pytest.raises(Reached) as reached:
-            building._build(table, Context(None, Path("nodes")))
+            building.build(table, Context(None, Path("nodes")))
     finally:
         sys.setprofile(previous)
     return str(reached.value)

@@ -6,7 +6,7 @@ from swarmproof.judge.checks.performance.limits import read_limit
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.running.search.capacity.goal import Goal
 from swarmproof.running.search.capacity.loads import Stage
-from swarmproof.running.search.capacity.overload import _judge
+from swarmproof.running.search.capacity.overload import judge
 
 START_S, RATE, OVERLOAD_S, WATCHED_S = 1000, 50, 4, 16
 STAGES = [Stage(2 * RATE, OVERLOAD_S), Stage(RATE, WATCHED_S)]
@@ -24,7 +24,7 @@ def judged(failing, limit="p99"):
     store = LatencyStore(start_ns=(START_S - OVERLOAD_S) * 10**9, end_ns=(START_S + WATCHED_S + 1) * 10**9 - 1)
     store.add(recorder.take())
     elapsed_s = START_S - store.span().begin_s - 0.01
-    return _judge(store, Goal((read_limit(limit, "< 1s"),)), STAGES, elapsed_s, RATE)[:2]
+    return judge(store, Goal((read_limit(limit, "< 1s"),)), STAGES, elapsed_s, RATE)[:2]
 
 
 @pytest.mark.parametrize(

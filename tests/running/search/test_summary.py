@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.core.redaction import remember_secret
-from swarmproof.judge.verdict import _NOTHING_CLAIMED
+from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.running.api.result import CheckResult
 from swarmproof.running.search.disk_limit import DiskLimit
 from swarmproof.running.search.repeat import summary_of
@@ -66,13 +66,13 @@ def test_only_valid_runs_pass(tmp_path, codes, wanted, exit_code):
 
 
 @pytest.mark.parametrize(("effect", "colour"), [("noted", "unknown"), ("explained", "valid")])
-@pytest.mark.parametrize("reason", ["", _NOTHING_CLAIMED])
+@pytest.mark.parametrize("reason", ["", NOTHING_CLAIMED])
 def test_a_series_keeps_the_reservations_of_its_runs(tmp_path, effect, colour, reason):
     seen = [{"effect": effect, "sentence": "5 of 9 requests failed"}]
     trials = [trial_in(tmp_path, 1, 0, reason), trial_in(tmp_path, 2, 0, reason, observations=seen)]
     summary, is_noted = summary_of("plan", trials, 2), effect == "noted"
     assert (summary.exit_code, summary.colour, [row.colour for row in summary.rows]) == (0, colour, ["valid", colour])
-    assert (seen[0]["sentence"] in summary.lead, _NOTHING_CLAIMED in summary.lead) == (is_noted, bool(reason))
+    assert (seen[0]["sentence"] in summary.lead, NOTHING_CLAIMED in summary.lead) == (is_noted, bool(reason))
     assert len(trials[1].to_json()["reservations"]) == is_noted
     assert worst_of(trials) is trials[is_noted]
 
@@ -119,5 +119,5 @@ def test_text_stays_text_and_secrets_stay_out(tmp_path):
 
 @pytest.mark.parametrize("code", [0, 4])
 def test_one_run_without_thresholds_does_not_mean_that_nothing_was_claimed(tmp_path, code):
-    trials = [trial_in(tmp_path, 1, 0, _NOTHING_CLAIMED), trial_in(tmp_path, 2, code, "2 thresholds")]
-    assert _NOTHING_CLAIMED not in summary_of("plan", trials[1:], 1).qualified_by(trials).lead
+    trials = [trial_in(tmp_path, 1, 0, NOTHING_CLAIMED), trial_in(tmp_path, 2, code, "2 thresholds")]
+    assert NOTHING_CLAIMED not in summary_of("plan", trials[1:], 1).qualified_by(trials).lead

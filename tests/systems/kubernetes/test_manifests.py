@@ -21,7 +21,7 @@ from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation, neighbours
 from swarmproof.systems.kubernetes.copying.manifests import tables_in
 from swarmproof.systems.kubernetes.monitoring.usage import read_quantity
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import ApiError
 from swarmproof.targets.runtime.errors import TargetError
 from tests.systems.kubernetes.target_manifests import named, service, workload, write_kubeconfig
@@ -227,7 +227,7 @@ def test_faults_and_options_that_cannot_hold_are_refused(tmp_path: Path) -> None
 
 def test_agents_are_announced_only_for_the_pods_that_a_fault_selects(tmp_path: Path) -> None:
     plan = plan_with(tmp_path, workload("db", 1, command=["serve"]))
-    pause = _FaultUse("pause", "pause web1", ["web"], "", {}, "web1", False)
+    pause = FaultUse("pause", "pause web1", ["web"], "", {}, "web1", False)
     (line,) = needs.describe(plan.target[0].definition, [pause])
     assert line.endswith(" pods of web1")
 

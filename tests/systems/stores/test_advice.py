@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.judge import findings
 from swarmproof.judge.counterexamples import losses, store_terms
-from swarmproof.systems.mysql.galera import _EACH_COMMIT
+from swarmproof.systems.mysql.galera import EACH_COMMIT
 from swarmproof.targets.stores import advice
 from swarmproof.targets.stores.advice import (
     LOST_UPDATE,
@@ -73,5 +73,5 @@ def test_advice_is_for_findings_that_the_judge_has() -> None:
 
 @pytest.mark.parametrize(("value", "is_in_force"), [(0, False), (1, True), (2, False), (3, True)])
 def test_both_durable_flush_settings_of_mariadb_are_in_force(value: int, is_in_force: bool) -> None:
-    advice = open_advice({"lost": _EACH_COMMIT}, [], {"innodb_flush_log_at_trx_commit": value})
+    advice = open_advice({"lost": EACH_COMMIT}, [], {"innodb_flush_log_at_trx_commit": value})
     assert bool(advice["lost"].get("in_force")) == is_in_force

@@ -20,7 +20,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.answering import answer
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from tests.support.processes import wait_until
-from tests.systems.stores.test_redis_urls import MARK, OWNERS, Site, _contents, site
+from tests.systems.stores.test_redis_urls import MARK, OWNERS, Site, contents, site
 
 __all__ = ["site"]
 WRITE = KvRequest(PUT, f"{MARK}/k", "v")
@@ -79,7 +79,7 @@ def test_the_cleanup_works_behind_a_load_balancer(site: Site, trouble: str) -> N
         others = [site.start(f"replicaof 127.0.0.1 {master.port}").port] * 2
     with balancer([*others, master.port], [b"DEL"], times=int(trouble == "cut")) as url:
         assert Housekeeper.at(url).remove(MARK) == ["30 keys"]
-    assert _contents(master) == OWNERS
+    assert contents(master) == OWNERS
 
 
 def test_a_proxy_of_keys_is_used_only_on_request(site: Site) -> None:

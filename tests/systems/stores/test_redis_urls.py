@@ -108,7 +108,7 @@ def _write_everything(store: Any) -> None:
     assert store.acquire(f"{MARK}/l")
 
 
-def _contents(server: Any) -> dict[str, str]:
+def contents(server: Any) -> dict[str, str]:
     return {key: server.get(key) for key in server.scan_iter()}
 
 
@@ -130,7 +130,7 @@ def test_data_settings_and_replication_are_intact_after_a_run(site: Site, rights
     url = f"redis://app:pw@127.0.0.1:{replica.port},127.0.0.1:{master.port}{query}"
     keeper = Housekeeper.at(url, MARK)
     assert list(keeper.preflight().roles.values()) == ["replica", "master"]
-    assert _contents(master) == OWNERS
+    assert contents(master) == OWNERS
     assert not site.store(url).standing().leads
     keeper.register()
     _write_everything(site.store(f"redis://app:pw@127.0.0.1:{master.port}{query}"))
@@ -139,7 +139,7 @@ def test_data_settings_and_replication_are_intact_after_a_run(site: Site, rights
     assert (Housekeeper.at(url).remove(MARK), keeper.remove()) == (["25 keys"], [])
     master.set("later", "6")
     wait_until(lambda: replica.get("later"), "replication")
-    assert _contents(master) == _contents(replica) == {**OWNERS, "later": "6"}
+    assert contents(master) == contents(replica) == {**OWNERS, "later": "6"}
     assert [master.config_get(), replica.config_get()] == settings
 
 
@@ -225,7 +225,7 @@ def test_one_seed_reaches_all_shards_also_during_a_migration_and_after_its_death
     wait_until(lambda: all(one.cluster("INFO")["cluster_state"] == "ok" for one in servers), "the cluster")
     for key, value in OWNERS.items():
         shards[key_slot(key.encode()) // 5462].set(key, value)
-    before = [(_contents(shard), shard.config_get()) for shard in shards]
+    before = [(contents(shard), shard.config_get()) for shard in shards]
     for scheme in ("rediss", "rediss+cluster"):
         url = f"{scheme}://127.0.0.1:{ports[3]}?{files.query}"
         keeper = Housekeeper.at(url, MARK)
@@ -236,7 +236,7 @@ def test_one_seed_reaches_all_shards_also_during_a_migration_and_after_its_death
         assert all(shard.keys(f"swarmproof:{MARK}/*") for shard in shards)
         assert list(Housekeeper.at(url).runs()) == [MARK]
         assert Housekeeper.at(url).remove(MARK) == ["25 keys"]
-        assert [(_contents(shard), shard.config_get()) for shard in shards] == before
+        assert [(contents(shard), shard.config_get()) for shard in shards] == before
 
     store, slot = site.store(url), key_slot(b"swarmproof:moving")
     source, target = shards[slot // 5462], shards[slot // 5462 - 1]

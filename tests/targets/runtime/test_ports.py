@@ -13,7 +13,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 def test_ports_are_different_free_and_below_the_ephemeral_range() -> None:
     found = free_ports(20)
     assert len(set(found)) == 20
-    assert all(ports.LOWEST <= port < ports._ephemeral_start() for port in found)
+    assert all(ports.LOWEST <= port < ports.ephemeral_start() for port in found)
     assert all(is_free(port) for port in found)
 
 
@@ -47,10 +47,10 @@ def test_a_kernel_with_an_unusual_range_chooses_by_itself(monkeypatch: object, t
 
 def test_a_claimed_port_is_refused_to_other_processes_before_anything_listens() -> None:
     (port,) = free_ports(1)
-    ask = [sys.executable, "-c", f"from swarmproof.targets.runtime.sockets.ports import _claim; print(_claim({port}))"]
+    ask = [sys.executable, "-c", f"from swarmproof.targets.runtime.sockets.ports import claim; print(claim({port}))"]
     assert subprocess.check_output(ask, text=True) == "True\n"
-    assert ports._claim(port)  # the claim has ended with that process
-    assert ports._claim(port)
+    assert ports.claim(port)  # the claim has ended with that process
+    assert ports.claim(port)
     assert is_free(port)
     assert subprocess.check_output(ask, text=True) == "False\n"
 
@@ -80,7 +80,7 @@ def test_another_process_does_not_get_a_port_on_which_nothing_listens_yet() -> N
 
 
 def test_reservations_hold_a_bounded_number_of_files() -> None:
-    free_ports(ports._MAX_RESERVED)
+    free_ports(ports.MAX_RESERVED)
     before = psutil.Process().num_fds()
-    free_ports(ports._MAX_RESERVED)
+    free_ports(ports.MAX_RESERVED)
     assert psutil.Process().num_fds() <= before

@@ -79,7 +79,7 @@ def test_a_bad_value_is_refused_also_after_a_good_one(value):
 
 @pytest.mark.parametrize("mapping", [dict, CaseInsensitiveDict])
 def test_each_request_keeps_its_own_values(mapping, monkeypatch):
-    monkeypatch.setattr(ids, "_own", ids._own.copy())
+    monkeypatch.setattr(ids, "own", ids.own.copy())
     encoder, headers, templates = new_encoder(), mapping(), []
     values = ["a: %s", "\té", 1, True, 1.0]  # the last three compare equal
     for value in values:

@@ -114,7 +114,7 @@ def test_the_cleanup_says_nothing_was_removed_only_if_the_store_does(result: Any
     with serving(Node()) as host:
         registration = begin(Removes, host)
         registration.clean_up()
-    assert registration.clusters[0][0].removed == ([housekeeping._UNREPORTED] if removed is None else removed)
+    assert registration.clusters[0][0].removed == ([housekeeping.UNREPORTED] if removed is None else removed)
 
 
 def test_the_preflight_mentions_unmarked_keys_if_the_script_has_tasks() -> None:

@@ -420,7 +420,7 @@ def turned_away(host: str, kind: type[StoreUser] = Guarded, **options: Any) -> s
     own = type("Own", (kind,), {"abstract": False})
     parsed = Namespace(headless=True, **options)
     try:
-        base._refuse_who_is_turned_away(Environment(user_classes=[own], host=host, parsed_options=parsed))
+        base.refuse_who_is_turned_away(Environment(user_classes=[own], host=host, parsed_options=parsed))
     except SystemExit as end:
         return str(end)
     return ""

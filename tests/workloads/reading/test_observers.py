@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof import RunResult, run_plan
-from swarmproof.records.run.faults import _HTTP_ANSWERED, read_faults
+from swarmproof.records.run.faults import HTTP_ANSWERED, read_faults
 from swarmproof.records.run_directory import RunDirectory
 
 TARGET = f"""
@@ -67,7 +67,7 @@ Ledger("polls", follows=orders, within="1s", listen=polls)
     result = run(tmp_path, script + USER, 4, *faults)
     assert (result.ledgers["mails"].verdict, result.ledgers["mails"].lost) == ("valid", 0)
     links = [one for one in read_faults(RunDirectory.open(result.directory)) if one.kind == "link"]
-    assert [(one.took_effect, one.figures.get(_HTTP_ANSWERED) or 0) for one in links] == [(False, 0)] * 2
+    assert [(one.took_effect, one.figures.get(HTTP_ANSWERED) or 0) for one in links] == [(False, 0)] * 2
     assert result.verdict == "unknown"
 
 

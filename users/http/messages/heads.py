@@ -140,7 +140,7 @@ def head_at(data: bytes) -> Head | None:
     head.end = len(raw)
     head.closes = head.says_close = closes = connection is not None and len(connection) == 5  # "close" in any case
     head.content_type = content_type or b""
-    head.encoding = _content_coding(encoding.decode("latin-1")) if encoding else ""
+    head.encoding = content_coding(encoding.decode("latin-1")) if encoding else ""
     head.sets_cookies = cookie is not None
     head.echoes = () if request_id is None else (("x-request-id", request_id.decode("latin-1")),)
     if trace is not None:
@@ -156,13 +156,13 @@ def head_of(raw: bytes) -> Head:
     return head_at(raw) or parse_with_llhttp(raw)
 
 
-def _refuse_bare_line_feeds(start: bytes) -> None:
+def refuse_bare_line_feeds(start: bytes) -> None:
     """Raise RemoteProtocolError if this incomplete head has a line without CR: its end would never be found."""
     if start.count(b"\n") != start.count(b"\r\n"):
         raise RemoteProtocolError("the response headers end their lines with LF instead of CRLF")
 
 
-def _content_coding(value: str) -> str:
+def content_coding(value: str) -> str:
     coding = value.strip().lower()
     return "" if coding == "identity" else coding
 
@@ -213,7 +213,7 @@ def parse_with_llhttp(raw: bytes) -> Head:
     head.closes = not parse.keeps_alive
     head.says_close = "close" in options or (parser.get_http_version() < "1.1" and "keep-alive" not in options)
     head.content_type = values.get("content-type", "").encode("latin-1")
-    head.encoding = _content_coding(values.get("content-encoding", ""))
+    head.encoding = content_coding(values.get("content-encoding", ""))
     head.sets_cookies = "set-cookie" in values
     head.echoes = tuple((name, values[name]) for name in ID_FIELDS if name in values)
     head.location = values.get("location", "") if head.status in REDIRECTS else ""

@@ -11,7 +11,7 @@ from typing import Final
 from swarmproof.protocols.http2.compression import Field, encode_field, encode_name, encode_value
 from swarmproof.protocols.http2.fields import CONNECTION_FIELDS
 from swarmproof.users.http.messages.chunks import ChunkedBody, Piece
-from swarmproof.users.http.messages.heads import CHUNKED, REDIRECTS, Fields, Head, _content_coding
+from swarmproof.users.http.messages.heads import CHUNKED, REDIRECTS, Fields, Head, content_coding
 
 #: The cache of encoded header lines is emptied when it is full, and keeps no long lines.
 _MAX_LINES: Final = 4_096
@@ -112,7 +112,7 @@ def head_from(status: int, fields: list[Field], values: dict[bytes, bytes]) -> H
     length, encoding, request_id = get(b"content-length"), get(b"content-encoding"), get(b"x-request-id")
     head.size = 0 if status in {204, 304} else CHUNKED if length is None else int(length)
     head.content_type = get(b"content-type", b"")
-    head.encoding = _content_coding(encoding.decode("latin-1")) if encoding else ""
+    head.encoding = content_coding(encoding.decode("latin-1")) if encoding else ""
     head.sets_cookies = b"set-cookie" in values
     head.echoes = () if request_id is None else (("x-request-id", request_id.decode("latin-1")),)
     if b"traceparent" in values:

@@ -22,9 +22,9 @@ from swarmproof.users.http.messages.heads import (
     CHUNKED,
     UNTIL_CLOSE,
     Head,
-    _refuse_bare_line_feeds,
     head_at,
     parse_with_llhttp,
+    refuse_bare_line_feeds,
 )
 from swarmproof.users.http.streams import Stream
 
@@ -174,7 +174,7 @@ class HttpReader(Session):
                     raise RemoteProtocolError("not an HTTP response", repr(data[:60]))
                 if len(data) > MAX_HEAD_BYTES:
                     raise RemoteProtocolError("the response headers are too long")
-                _refuse_bare_line_feeds(data)
+                refuse_bare_line_feeds(data)
                 self._rest = data
                 return b""
             head = parse_with_llhttp(data[:end])

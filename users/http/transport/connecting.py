@@ -15,7 +15,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.failures import Refused
-from swarmproof.users.http.messages.heads import _refuse_bare_line_feeds, head_of
+from swarmproof.users.http.messages.heads import head_of, refuse_bare_line_feeds
 from swarmproof.users.http.messages.reader import MAX_HEAD_BYTES
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def unfinished_ns(began_ns: int, error: BaseException) -> int:
     return waited_ns if isinstance(error, GreenletExit) else -max(waited_ns, 1)
 
 
-def _add_time(metric: str, took_ns: int) -> None:
+def add_time(metric: str, took_ns: int) -> None:
     """A wait that failed has no time. It is counted as missing, which can leave a threshold undecided."""
     series = recorder.metrics.series(metric, TIME)
     if took_ns >= 0:
@@ -67,7 +67,7 @@ def connect(
     def on_connected() -> None:
         nonlocal step, began_ns
         if endpoint.tls:
-            _add_time(step, monotonic_ns() - began_ns)
+            add_time(step, monotonic_ns() - began_ns)
             step, began_ns = "tls", monotonic_ns()
 
     try:
@@ -81,11 +81,11 @@ def connect(
             on_connected=on_connected,
         )
     except BaseException as caught:
-        _add_time(step, unfinished_ns(began_ns, caught))
+        add_time(step, unfinished_ns(began_ns, caught))
         if isinstance(caught, ConnectFailed) and isinstance(caught.__context__, ConnectionRefusedError):
             raise Refused(caught.text) from None
         raise
-    _add_time(step, monotonic_ns() - began_ns)
+    add_time(step, monotonic_ns() - began_ns)
     return raw_socket(sock), tls
 
 
@@ -95,7 +95,7 @@ def _ask_proxy(authority: str, sock: Any) -> None:
     said = b""
     try:
         while _END not in said:
-            _refuse_bare_line_feeds(said)
+            refuse_bare_line_feeds(said)
             data = sock.recv(MAX_HEAD_BYTES)
             said += data
             if not data or len(said) > MAX_HEAD_BYTES:

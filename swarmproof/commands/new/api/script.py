@@ -18,7 +18,7 @@ from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Pace
 from swarmproof.commands.new.api.refusals import words
 from swarmproof.commands.new.api.session import Login
 from swarmproof.commands.new.plan import LIMITS, USUAL_LOCUSTFILE
-from swarmproof.commands.new.protocol import MAX_NAME_CHARS, _template
+from swarmproof.commands.new.protocol import MAX_NAME_CHARS, load_template
 from swarmproof.running.plan.for_locustfile import toml_text
 from swarmproof.workloads.resources.proof import DELETE
 
@@ -83,7 +83,7 @@ def locustfile_text(proved: Sequence[Found], prefix: str, login: Login, pace: Pa
     arguments = [_literal(prefix)] if prefix else []
     if login.headers:
         arguments.append(f"login={_source({header: login.variable(header) for header in login.headers}, {})}")
-    return _template("api", USUAL_LOCUSTFILE).substitute(
+    return load_template("api", USUAL_LOCUSTFILE).substitute(
         imports=", ".join([*used, "MixedLoad", "MixedLoadUser"]),
         arguments=", ".join([*arguments, "races=True"]),
         resources="".join(_declaration(one, names, by_candidate) for one in proved),

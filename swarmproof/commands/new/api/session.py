@@ -25,7 +25,7 @@ from swarmproof.core.redaction import HIDDEN, redact, remember_secret
 from swarmproof.records.plain_text import printable
 from swarmproof.workloads.resources.api import TIMEOUT_S, parsed
 from swarmproof.workloads.resources.documents import leaves
-from swarmproof.workloads.resources.proof import _marker
+from swarmproof.workloads.resources.proof import marker
 
 _MAX_RESPONSE_BYTES: Final = 8 << 20
 _CHUNK_BYTES: Final = 1 << 20
@@ -312,7 +312,7 @@ class OwnSession:
         is_same = not set(_TOKEN.findall(jsonlib.dumps(before).lower())).isdisjoint(
             _TOKEN.findall(jsonlib.dumps(after).lower())
         )
-        return is_same and not _marker(before, after)
+        return is_same and not marker(before, after)
 
     @contextlib.contextmanager
     def interrupts_between_objects(self) -> Iterator[None]:

@@ -21,10 +21,10 @@ from swarmproof.judge.run_events import Activity
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.faults import (
-    _FILES_ELSEWHERE,
-    _HTTP_REPLACED,
-    _HTTP_UNPARSED_BYTES,
-    _HTTP_UNSAFE,
+    FILES_ELSEWHERE,
+    HTTP_REPLACED,
+    HTTP_UNPARSED_BYTES,
+    HTTP_UNSAFE,
     FaultRecord,
 )
 from swarmproof.records.run.observations import Observation
@@ -82,9 +82,9 @@ def check(case: Case) -> Check:
             detail["error"] = fault.error
             text = f"{_title(case, fault)} was not healed as planned: {fault._error_line}"
             unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
-        if fault.took_effect and (unparsed := fault.figures.get(_HTTP_UNPARSED_BYTES)):
+        if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
-        if fault.figures.get(_HTTP_REPLACED) and fault.figures.get(_HTTP_UNSAFE) == 0:
+        if fault.figures.get(HTTP_REPLACED) and fault.figures.get(HTTP_UNSAFE) == 0:
             skipped += (f"idempotency under {_title(case, fault)}: it replaced only replies to GET, HEAD or OPTIONS",)
         if age_ms := detail.get("newest_write_age_ms"):
             age = lasting(age_ms * 1_000_000)
@@ -157,7 +157,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     }
     if not fault.took_effect:
         return f"did not take effect{': ' + fault._error_line if fault.error else ''}", detail
-    if fault.figures.get(_FILES_ELSEWHERE):
+    if fault.figures.get(FILES_ELSEWHERE):
         advice = "keep such files in the data folder, or log to standard output"
         return f"did not reach all files ({fault.observed}); {advice}", detail
     if case.clients.misses(fault):

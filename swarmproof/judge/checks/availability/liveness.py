@@ -102,10 +102,10 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         verdict, reason = VALID, f"{_listed(tolerated)} did not recover, which is tolerated"
     elif by_name and verdict == UNKNOWN and not decisive:
         observations.append(outages_module.of_others("", UNKNOWN, reason))
-    brief = _longest_outage(impacts, requests) if requests else reason
+    brief = longest_outage(impacts, requests) if requests else reason
     evidence: dict[str, Any] = {"bound_s": bound_s, "requests": requests}
     examined = sum(latency.outcomes(None, impacts[0].first)[:3])
-    if writes := _check_writes(case, bound_s):
+    if writes := check_writes(case, bound_s):
         evidence |= writes.evidence
         examined = examined or writes.evidence["writes_tried_after"]
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
@@ -203,7 +203,7 @@ def _verdict_on_names(names: dict[State, list[str]], last: Impact, bound_s: floa
     return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked {when}"
 
 
-def _longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
+def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
     if unrecovered := impacts[-1].unrecovered:
         return f"{_listed(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])
@@ -219,7 +219,7 @@ def _listed(names: Sequence[str]) -> str:
     return name_some(names, NAMES_SHOWN)
 
 
-def _check_writes(case: Case, bound_s: float) -> Check | None:
+def check_writes(case: Case, bound_s: float) -> Check | None:
     """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
     healed = [fault.healed_ns for fault in case.faults if fault.took_effect and fault.healed_ns is not None]
     writes = _writes(case)

@@ -16,7 +16,7 @@ from swarmproof.judge.observations.rules import (
     UNPROVEN_RECOVERY,
 )
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.impact import IN_TURN, Impact, State, _beside_faults
+from swarmproof.judge.outages.impact import IN_TURN, Impact, State, beside_faults
 from swarmproof.judge.outages.incidents import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
 from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.judge.verdict import INVALID, plural
@@ -183,7 +183,7 @@ def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
     """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield Doubt(period_s, describe_unconfirmed(period_s))
-    for one in _beside_faults(case._incidents, case.impacts, case.facts):
+    for one in beside_faults(case._incidents, case.impacts, case.facts):
         if one.is_suspicion and one.symptom == FAILED and not one.has_ended:
             if one.name not in settled:
                 yield Doubt(math.inf, f"{one.name} failed, and no later request shows a recovery")

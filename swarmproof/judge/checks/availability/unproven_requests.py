@@ -9,7 +9,7 @@ from swarmproof.judge.observations.rules import FAILED_REQUESTS, OPEN_OUTAGE, UN
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.incidents import LEAST_FAILURES
 from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.measurements.latency import LatencyStore, _Abandoned
+from swarmproof.records.measurements.latency import Abandoned, LatencyStore
 from swarmproof.records.run.load_kinds import UNFINISHED_BODY
 from swarmproof.records.run.observations import Observation
 
@@ -22,7 +22,7 @@ def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
             yield _longest_wait(case, latency, alike)
 
 
-def _longest_wait(case: Case, latency: LatencyStore, waits: list[_Abandoned]) -> Observation:
+def _longest_wait(case: Case, latency: LatencyStore, waits: list[Abandoned]) -> Observation:
     """If nothing succeeded from then until the end, it is an outage."""
     longest = max(waits, key=lambda one: one.waited_s)
     name, names = longest.name, {one.name for one in waits}

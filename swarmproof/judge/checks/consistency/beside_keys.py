@@ -8,12 +8,12 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
-from swarmproof.judge.gaps import _uncheckable_keys, _unless_reply_was_replaced, _without_objects, unproven
+from swarmproof.judge.gaps import uncheckable_keys, unless_reply_was_replaced, unproven, without_objects
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import OK, HistoryError
-from swarmproof.records.run.faults import _InjectedStatus
+from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.workloads import SPECS
 
 
@@ -41,7 +41,7 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     )
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, _fault_windows=windows)
-    asked = replace(asked, _injected=_InjectedStatus.all_of(case.faults), _split_folders=case._split_folders)
+    asked = replace(asked, _injected=InjectedStatus.all_of(case.faults), _split_folders=case._split_folders)
     try:
         with SPECS.blaming(workload):
             found = checker.check_run(case.events, asked)
@@ -57,13 +57,13 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
         return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
     found = [_unless_unread(case, workload, check) for check in found]
     if workload != LEDGER:  # which knows the status that each write got
-        found = [_unless_reply_was_replaced(check, case) for check in found]
+        found = [unless_reply_was_replaced(check, case) for check in found]
     lost = () if checker.handles_gaps else case.unsalvaged_workers
     return [unproven(_explained(case, check, checker), lost) for check in found]
 
 
 def _without_uncheckable(case: Case, checker: Checker, asked: Asked, found: list[Check]) -> list[Check]:
-    uncheckable = _uncheckable_keys(case, checker.name)
+    uncheckable = uncheckable_keys(case, checker.name)
 
     @cache
     def of_others() -> list[Check]:
@@ -73,7 +73,7 @@ def _without_uncheckable(case: Case, checker: Checker, asked: Asked, found: list
         return checker.check_events(others, asked) if others else []
 
     for keys in uncheckable:
-        found = [_without_objects(check, of_others, keys) for check in found]
+        found = [without_objects(check, of_others, keys) for check in found]
     return found
 
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request
-from swarmproof.judge.checks.performance.limits import BEFORE, PERCENTILES, Limit, Stretch, _times
+from swarmproof.judge.checks.performance.limits import BEFORE, PERCENTILES, Limit, Stretch, times_in
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence
@@ -122,7 +122,7 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
         total, count, sum_s, longest_s = every.count, slow.count, slow.sum, slow.maximum
     else:
         name = find_request(store, limit.operation)
-        samples = _times(store, name, stretches)
+        samples = times_in(store, name, stretches)
         waits = samples.above(long_s * 1e6)
         total, count, sum_s, longest_s = samples.total, waits.total, waits.sum_us / 1e6, waits.max_us / 1e6
     period_s = sum(store.span().overlap_s(start, end) for start, end in stretches)

@@ -8,7 +8,7 @@
     recovery < 3s · rate > 1000 · memory{app} < 50MB
 
 Left of the sign stands what is measured, right of it the limit. `Plan.thresholds` and run.json store the list of limits
-as a table of these two parts (`_table`), which every release reads in full.
+as a table of these two parts (`limit_table`), which every release reads in full.
 """
 
 import re
@@ -62,8 +62,8 @@ PERCENTILES: Final = {
 RECOVERY: Final = "recovery"
 MEMORY: Final = "memory"
 METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", "fail_ratio", "unknown_ratio", RECOVERY, MEMORY)
-_RATIOS: Final = ("fail_ratio", "unknown_ratio")
-_NOT_TIMES: Final = ("rate", *_RATIOS)
+RATIOS: Final = ("fail_ratio", "unknown_ratio")
+NOT_TIMES: Final = ("rate", *RATIOS)
 
 #: A metric and a request name. The name may contain anything and ends at the last brace, unless a second limit follows.
 SUBJECT: Final = (
@@ -125,7 +125,7 @@ class Limit:
     def show(self, measured: float, store: LatencyStore | None = None) -> str:
         """Describe the measured value beside the limit. `store` shows what its name refers to."""
         value = f"{self._rounded(measured)}{self.unit or ''}"
-        is_time = self.metric not in _NOT_TIMES and not (store and find_metric(store, self.operation))
+        is_time = self.metric not in NOT_TIMES and not (store and find_metric(store, self.operation))
         seconds = " (in seconds)" if self.unit is None and is_time else ""
         note = name_note(store, self.operation) if store else ""
         return f"{self.left} is {value}, the limit is {self.right}{seconds}{note}"
@@ -145,16 +145,16 @@ class Limit:
 
 def read_limit(left: str, right: str) -> Limit:
     """Parse a limit that a user has written. Errors: ThresholdError."""
-    limit = _parse(left, right)
-    if why := _misfit(limit):
+    limit = parse(left, right)
+    if why := misfit(limit):
         raise ThresholdError(f"{limit}: {why}")
     return limit
 
 
-def _misfit(limit: Limit) -> str:
+def misfit(limit: Limit) -> str:
     """Return why the limit's unit or size does not fit its figure, with a remedy; "" if it fits."""
     number = limit.value / _UNITS[limit.unit]
-    if limit.metric in _RATIOS:
+    if limit.metric in RATIOS:
         if limit.unit not in (None, "%"):
             return f"{limit.metric} is a share of the requests; write it as 1% or 0.01"
         if limit.value > 1:
@@ -174,7 +174,7 @@ def _misfit(limit: Limit) -> str:
     return ""
 
 
-def _why_inapplicable(store: LatencyStore, limit: Limit) -> str:
+def why_inapplicable(store: LatencyStore, limit: Limit) -> str:
     """Return why a limit does not fit what its name turned out to be in this run, with a remedy; "" if it fits."""
     if limit.operation is None or limit.metric == MEMORY:
         return ""
@@ -183,7 +183,7 @@ def _why_inapplicable(store: LatencyStore, limit: Limit) -> str:
         if is_request and limit.value < 0:
             return "a response time is never negative"
         return why_ambiguous(store.operations(), limit.operation)
-    if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in _NOT_TIMES:
+    if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
         return why
     if info.is_time and limit.unit not in UNITS_S:
         return f"{info.name} is a time; give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
@@ -192,7 +192,7 @@ def _why_inapplicable(store: LatencyStore, limit: Limit) -> str:
     return ""
 
 
-def _parse(left: str, right: str) -> Limit:
+def parse(left: str, right: str) -> Limit:
     """As `read_limit`, but with any unit, as earlier releases stored them. Errors: ThresholdError."""
     if re.match(r"\s*[0-9.][^<>{}]*[<>]", left):
         raise ThresholdError("write a range as two limits, such as 'rate > 1000' and 'rate < 5000'")
@@ -208,8 +208,8 @@ def _parse(left: str, right: str) -> Limit:
         raise ThresholdError(f"there is no metric {metric}; there are {', '.join(METRICS)}")
     if metric == MEMORY:
         return _memory_limit(subject, bound)
-    value, unit = _amount(bound["amount"], left, is_time=metric not in _NOT_TIMES)
-    if value < 0 and (metric in _NOT_TIMES or not subject["operation"]):
+    value, unit = _amount(bound["amount"], left, is_time=metric not in NOT_TIMES)
+    if value < 0 and (metric in NOT_TIMES or not subject["operation"]):
         raise ThresholdError(f'cannot read the limit "{right}" of {left}: only that of a metric can be negative')
     window_s = _window_s(subject["window"], left) if subject["window"] else None
     if metric == RECOVERY and (subject["operation"] or subject["phase"] or window_s or bound["abort"]):
@@ -294,10 +294,10 @@ def split_limits(text: str) -> dict[str, str]:
             parts.append("")
         else:
             parts[-1] += piece
-    return _table(split_limit(part.strip()) for part in parts if part.strip())
+    return limit_table(split_limit(part.strip()) for part in parts if part.strip())
 
 
-def _table(limits: Iterable[tuple[str, str]]) -> dict[str, str]:
+def limit_table(limits: Iterable[tuple[str, str]]) -> dict[str, str]:
     """Return the stored form of limits, given as figure and bound. Every merge of thresholds goes through here.
 
     A further limit on a figure gets a key with trailing spaces, which all releases ignore when they parse it. A
@@ -312,7 +312,7 @@ def _table(limits: Iterable[tuple[str, str]]) -> dict[str, str]:
     return table
 
 
-def _as_written(table: Mapping[str, str]) -> dict[str, str | list[str]]:
+def as_written(table: Mapping[str, str]) -> dict[str, str | list[str]]:
     """Return a stored table as the `[thresholds]` of a plan, with a list where a figure has several limits."""
     bounds: dict[str, list[str]] = {}
     for left, right in table.items():
@@ -320,27 +320,27 @@ def _as_written(table: Mapping[str, str]) -> dict[str, str | list[str]]:
     return {left: rights if len(rights) > 1 else rights[0] for left, rights in bounds.items()}
 
 
-def _stored_limits(table: Mapping[str, str]) -> list[Limit | ThresholdError]:
+def stored_limits(table: Mapping[str, str]) -> list[Limit | ThresholdError]:
     """Parse the table of run.json. An entry that cannot be read is returned as its error."""
     found: list[Limit | ThresholdError] = []
     for left, right in table.items():
         try:
-            found.append(_parse(left, right))
+            found.append(parse(left, right))
         except ThresholdError as error:
             found.append(error)
     return found
 
 
-def _untimed_names(store: LatencyStore) -> list[str]:
+def untimed_names(store: LatencyStore) -> list[str]:
     """Return the names that have successes without a response time, such as received messages or tokens."""
     return [name for name in store.operations() if store._untimed(name)]
 
 
-def _times(store: LatencyStore, name: str | None, stretches: Sequence[Stretch]) -> Histogram:
+def times_in(store: LatencyStore, name: str | None, stretches: Sequence[Stretch]) -> Histogram:
     return merge([store._timed(name, start, end) for start, end in stretches])
 
 
-def _left_out_of_ratios(store: LatencyStore, name: str | None, stretches: Sequence[Stretch]) -> int:
+def left_out_of_ratios(store: LatencyStore, name: str | None, stretches: Sequence[Stretch]) -> int:
     """Count the untimed successes that would lower a ratio. A name that is never timed has no other requests."""
     return sum(store._untimed(name, start, end) for start, end in stretches) if store._timed(name).total else 0
 
@@ -351,12 +351,12 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
     With `load`, of seconds that the load did not fill only its part counts for a rate; without, all are filled. Events
     without a response time do not lower a time or a ratio.
     """
-    if _why_inapplicable(store, limit):
+    if why_inapplicable(store, limit):
         return None
-    windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit, load)]
+    windows = [stretches] if limit.window_s is None else [[one] for one in sliding_windows(stretches, limit, load)]
     if info := find_metric(store, limit.operation):
         values = (
-            _measure_metric(store.metrics.values(info.name, window), limit, _length_s(window, load))
+            _measure_metric(store.metrics.values(info.name, window), limit, total_length_s(window, load))
             for window in windows
         )
     else:
@@ -378,30 +378,30 @@ def refusals_in(refusals: Mapping[int, int], stretches: Sequence[Stretch]) -> in
     return sum(refusals.get(at_s, 0) for start, end in stretches for at_s in range(start, end)) if refusals else 0
 
 
-def _length_s(stretches: Sequence[Stretch], load: Span | None) -> float:
+def total_length_s(stretches: Sequence[Stretch], load: Span | None) -> float:
     return sum((end - start) if load is None else load.overlap_s(start, end) for start, end in stretches)
 
 
-def _metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limit: bool) -> float | None:
+def metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limit: bool) -> float | None:
     """Return a figure of a metric or group that was measured for `length_s`; None without values."""
     count = values.complete.count
     if figure == "rate":
         return count / length_s if length_s > 0 else None
-    if figure in _RATIOS:
+    if figure in RATIOS:
         return values.failed / (count + values.failed) if count or values.failed else None
     return values.figure(PERCENTILES.get(figure, figure), is_upper_limit=is_upper_limit)
 
 
 def _measure_metric(values: Values, limit: Limit, length_s: float) -> float | None:
-    found = _metric_figure(values, limit.metric, length_s, is_upper_limit=limit._is_upper)
-    if found is None and limit._is_upper and limit.metric not in _NOT_TIMES:
+    found = metric_figure(values, limit.metric, length_s, is_upper_limit=limit._is_upper)
+    if found is None and limit._is_upper and limit.metric not in NOT_TIMES:
         # Without a complete block, the others can still miss a limit, but they cannot meet it.
         slow = values.incomplete.above(limit.value)
         return slow.figure(PERCENTILES.get(limit.metric, limit.metric)) if slow.count else None
     return found
 
 
-def _windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:
+def sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:
     """Yield the sliding windows of each stretch, or the stretch itself if it has no room for one.
 
     The load fills its first and last second only in part. Each gets a window that is as near to the wanted length as
@@ -435,32 +435,32 @@ def _measure(
     rows = [store.outcomes(name, start, end) for start, end in stretches]
     ok, failed, unknown = (sum(row[column] for row in rows) for column in range(3))
     if metric == "rate":
-        length_s = _length_s(stretches, load)
+        length_s = total_length_s(stretches, load)
         sent = 0 if refused and not ok else ok + failed + unknown
         return sent / length_s if length_s else None
     failed += refused
     if not ok + failed + unknown:
         return None
-    if metric in _RATIOS:
+    if metric in RATIOS:
         # Scripts report errors with a response time of 0 too, so those count.
-        total = ok + failed + unknown - _left_out_of_ratios(store, name, stretches)
+        total = ok + failed + unknown - left_out_of_ratios(store, name, stretches)
         return (failed if metric == "fail_ratio" else unknown) / total if total else None
-    histogram = _times(store, name, stretches)
+    histogram = times_in(store, name, stretches)
     return _time_s(histogram, metric) if histogram.total else None
 
 
-def _measure_during(store: LatencyStore, limit: Limit, periods: Sequence[Period], whole: Stretch) -> float | None:
+def measure_during(store: LatencyStore, limit: Limit, periods: Sequence[Period], whole: Stretch) -> float | None:
     """What a limit measures during faults. Requests just before and after a fault must not dilute it."""
     info = find_metric(store, limit.operation)
-    is_time = limit.metric not in _NOT_TIMES and (info is None or info.is_time)
-    if is_time and limit.window_s is None and not _why_inapplicable(store, limit):
+    is_time = limit.metric not in NOT_TIMES and (info is None or info.is_time)
+    if is_time and limit.window_s is None and not why_inapplicable(store, limit):
         if info is not None:
             figures = (_measure_metric(one, limit, 0) for one in values_during(store.metrics, info, periods, whole))
             return limit.worst(known) if (known := [one for one in figures if one is not None]) else None
         name = None if limit.operation is None else find_operation(store.operations(), limit.operation)
         if name is None and limit.operation is not None:
             return None
-        times = times_during(lambda first, stop: _times(store, name, [(first, stop)]), periods, *whole)
+        times = times_during(lambda first, stop: times_in(store, name, [(first, stop)]), periods, *whole)
         return times.figure(lambda histogram: _time_s(histogram, limit.metric))
     choices = (touched_seconds(periods, *whole), filled_seconds(periods, *whole))
     values = (measure(store, limit, joined(seconds), store.span()) for seconds in choices if seconds)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.judge.checks.performance.limit_names import find_metric
-from swarmproof.judge.checks.performance.limits import PERCENTILES, Limit, Stretch, _windows
+from swarmproof.judge.checks.performance.limits import PERCENTILES, Limit, Stretch, sliding_windows
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.stream_waits import lower_bound_s
@@ -19,7 +19,9 @@ def why_streams_are_missing(store: LatencyStore, limit: Limit, stretches: Sequen
     if info is None or not limit._is_upper or limit.metric not in (*PERCENTILES, "mean", "max"):
         return ""
     missing = missing_values(store, info.name, limit.value)
-    windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit, store.span())]
+    windows = (
+        [stretches] if limit.window_s is None else [[one] for one in sliding_windows(stretches, limit, store.span())]
+    )
     for window in windows:
         if count := sum(count for second, count in missing if any(first <= second < stop for first, stop in window)):
             values = store.metrics.values(info.name, window).complete

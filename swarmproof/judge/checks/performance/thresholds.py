@@ -22,24 +22,24 @@ from swarmproof.judge.checks.performance.limit_names import (
     why_merged,
 )
 from swarmproof.judge.checks.performance.limits import (
-    _NOT_TIMES,
-    _RATIOS,
     AFTER,
     BEFORE,
     DURING,
     MEMORY,
+    NOT_TIMES,
     PERCENTILES,
+    RATIOS,
     RECOVERY,
     Limit,
     Stretch,
-    _left_out_of_ratios,
-    _measure_during,
-    _parse,
-    _stored_limits,
-    _why_inapplicable,
     find_operation,
+    left_out_of_ratios,
     measure,
+    measure_during,
+    parse,
     refusals_in,
+    stored_limits,
+    why_inapplicable,
 )
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.stream_limits import why_streams_are_missing
@@ -62,7 +62,7 @@ _OWN = "the locustfile's own"
 def check(case: "Case") -> Check:
     table = case.info.all_thresholds
     # Not a table: limits on different names can read the same after redaction.
-    limits = list(zip((f"{left.strip()} {right}" for left, right in table.items()), _stored_limits(table), strict=True))
+    limits = list(zip((f"{left.strip()} {right}" for left, right in table.items()), stored_limits(table), strict=True))
     chosen = case.info.load.chosen_exit_code
     skipped: tuple[str, ...] = ()
     if case.info.interrupted and not any(fault.chosen for fault in case.faults):
@@ -134,7 +134,7 @@ def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
         return why_hangs_may_fail(info, store.metrics.values(info.name, stretches), limit.holds)
     if holds:
         return why_undecided(case, limit) or (why_streams_are_missing(samples[0], limit, samples[1]) if samples else "")
-    return _why_inapplicable(samples[0], limit) if samples else ""
+    return why_inapplicable(samples[0], limit) if samples else ""
 
 
 def limited_failures(case: "Case") -> set[str | None]:
@@ -142,7 +142,7 @@ def limited_failures(case: "Case") -> set[str | None]:
     store = case.latency or LatencyStore()
     return {
         None if one.operation is None else find_request(store, one.operation) or one.operation
-        for one in _stored_limits(case.info.all_thresholds)
+        for one in stored_limits(case.info.all_thresholds)
         if isinstance(one, Limit) and one.metric == "fail_ratio" and one.phase is None and not allows_any_share(one)
     }
 
@@ -154,7 +154,7 @@ def limits_of(facts: dict[str, Any]) -> dict[str, str]:
 
 def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:
     """The measured value, whether it keeps the limit, and one line of text. Errors: ThresholdError."""
-    limit = _parse(left, right)
+    limit = parse(left, right)
     if limit.metric == MEMORY:
         memory = evaluate_memory(case, limit)
         return memory.peak_bytes, bool(memory.holds), memory.text
@@ -186,7 +186,7 @@ def _name_note(case: "Case", limit: Limit) -> str:
 
 def _cut_short(case: "Case", limit: Limit) -> str:
     """Say that a time may be too low, if enough requests failed to affect it. The records lack the cause."""
-    if not limit._is_upper or limit.metric in (*_NOT_TIMES, "min") or (samples := _samples(case, limit)) is None:
+    if not limit._is_upper or limit.metric in (*NOT_TIMES, "min") or (samples := _samples(case, limit)) is None:
         return ""
     store, stretches = samples
     if find_metric(store, limit.operation):
@@ -211,7 +211,7 @@ def _who_measures(case: "Case", limit: Limit) -> str:
 
 def _incomplete(case: "Case", limit: Limit) -> str:
     """Say how many blocks of a group failed, and whether unfinished ones have missed the limit."""
-    info = find_metric(case.latency, limit.operation) if case.latency and limit.metric not in _RATIOS else None
+    info = find_metric(case.latency, limit.operation) if case.latency and limit.metric not in RATIOS else None
     if info is None or (samples := _samples(case, limit)) is None:
         return ""
     values = samples[0].metrics.values(info.name, samples[1])
@@ -237,8 +237,8 @@ def _left_out(case: "Case", limit: Limit) -> str:
     name = limit.operation and find_operation(store.operations(), limit.operation)
     if limit.operation and (not name or find_metric(store, limit.operation)):
         return ""
-    if limit.metric in _RATIOS:
-        count = _left_out_of_ratios(store, name, stretches)
+    if limit.metric in RATIOS:
+        count = left_out_of_ratios(store, name, stretches)
     else:
         count = sum(store._untimed(name, start, end) for start, end in stretches)
     return f" (leaving out {plural(count, 'event')} without a response time)" if count else ""
@@ -276,7 +276,7 @@ def _measure(case: "Case", limit: Limit) -> float | None:
         return None  # it may mean something that occurred only in the warm-up
     if limit.phase == DURING:
         whole = _whole(store)
-        return _measure_during(store, limit, periods_of(case.faults, whole[1]), whole)
+        return measure_during(store, limit, periods_of(case.faults, whole[1]), whole)
     measured = measure(store, limit, stretches, store.span())
     if limit.phase != AFTER or measured is None:
         return measured

@@ -3,7 +3,7 @@
 from typing import Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.checks.performance.limits import _untimed_names
+from swarmproof.judge.checks.performance.limits import untimed_names
 from swarmproof.judge.verdict import grouped
 from swarmproof.records.measurements.latency import OK, LatencyStore
 
@@ -19,7 +19,7 @@ def unverified_events(store: LatencyStore) -> str:
     if not untimed or untimed < _NEARLY_ALL * successes:
         return ""
     return (
-        f"whether the server handled {name_some(_untimed_names(store))}: "
+        f"whether the server handled {name_some(untimed_names(store))}: "
         f"{grouped(untimed)} of {grouped(successes)} successes have no response time"
     )
 

@@ -7,18 +7,18 @@ from typing import Final
 from swarmproof.core.listing import name_some
 from swarmproof.judge.checks.performance.limit_names import find_metric
 from swarmproof.judge.checks.performance.limits import (
-    _NOT_TIMES,
-    _RATIOS,
+    NOT_TIMES,
+    RATIOS,
     RECOVERY,
     Limit,
     Stretch,
-    _misfit,
-    _untimed_names,
-    _windows,
     find_operation,
+    misfit,
+    sliding_windows,
+    untimed_names,
 )
 from swarmproof.judge.checks.performance.limits import (
-    _length_s as _load_s,
+    total_length_s as _load_s,
 )
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import METRIC
@@ -32,23 +32,23 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
 
     `whole` has the whole run; the limit was measured in `stretches` of `store`.
     """
-    if why := _misfit(limit):  # only in runs of earlier releases
+    if why := misfit(limit):  # only in runs of earlier releases
         return f"{_CERTAIN if allows_any_share(limit) else 'has a wrong unit'}: {why}"
     if limit.metric == RECOVERY:  # any such limit demands a recovery, so only a doubtful unit is pointed out
         is_doubtful = limit.unit in _UNIT_HINTS and limit.holds(0) and limit.value > _length_s(whole) + 1
         return f"only requires a recovery at some time: {_beyond_the_run(limit, whole)}" if is_doubtful else ""
     info = find_metric(store, limit.operation)
-    if info is not None and info.kind == METRIC and limit.metric not in _NOT_TIMES:
+    if info is not None and info.kind == METRIC and limit.metric not in NOT_TIMES:
         return ""  # a script may add any value
-    if limit.holds(0) and limit.holds(1 if limit.metric in _RATIOS else math.inf):
+    if limit.holds(0) and limit.holds(1 if limit.metric in RATIOS else math.inf):
         return f"{_CERTAIN}: every possible value passes"
-    if limit.metric in _RATIOS:
+    if limit.metric in RATIOS:
         name = find_operation(store.operations(), limit.operation) if limit.operation else None
         if not info and limit._is_upper and store._untimed(name) and not store._timed(name).total:
             return "counts only events without a response time, which do not show that the server answered"
         is_bare_one = allows_any_share(limit) and limit.unit is None
         return "is missed only by a share of 100%; for one per cent write 1%" if is_bare_one else ""
-    if limit.metric not in _NOT_TIMES:
+    if limit.metric not in NOT_TIMES:
         return _why_weak_time(limit, whole) if limit.holds(0) else ""
     return _why_weak_rate(limit, store, stretches) if limit.operation is None else ""
 
@@ -56,7 +56,7 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
 def allows_any_share(limit: Limit) -> bool:
     """Whether a limit on a ratio passes although nearly all requests fail."""
     is_upper = limit.sign in ("<", "<=")
-    return limit.metric in _RATIOS and (limit.value >= 1 if is_upper else limit.holds(0))
+    return limit.metric in RATIOS and (limit.value >= 1 if is_upper else limit.holds(0))
 
 
 def _why_weak_time(limit: Limit, whole: LatencyStore) -> str:
@@ -82,7 +82,7 @@ def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretc
     if not store._untimed() or not store._timed().total:
         return ""
     load = store.span()
-    windows = [stretches] if limit.window_s is None else [[one] for one in _windows(stretches, limit, load)]
+    windows = [stretches] if limit.window_s is None else [[one] for one in sliding_windows(stretches, limit, load)]
     rates = [
         sum(sum(store.outcomes(None, *one)[:3]) - store._untimed(None, *one) for one in window) / length_s
         for window in windows
@@ -91,6 +91,6 @@ def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretc
     if not rates or limit.holds(rate := limit.worst(rates)):
         return ""
     return (
-        f"passed only by counting events of {name_some(_untimed_names(store))} that have no response time; "
+        f"passed only by counting events of {name_some(untimed_names(store))} that have no response time; "
         f"the other requests had {rate:.4g}/s"
     )

@@ -22,13 +22,13 @@ from swarmproof.records.measurements.request_names import MAX_NAMES
 #: The options that need records, with their defaults.
 _RECORDING_OPTIONS: Final = {"run_dir": "", "metrics_port": "", "busy_poll": False, "max_names": MAX_NAMES}
 
-_records_every_test = False
+records_every_test = False
 
 
 def record_every_test() -> None:
     """Give plain load tests a run directory too."""
-    global _records_every_test
-    _records_every_test = True
+    global records_every_test
+    records_every_test = True
 
 
 def has_claims(environment: Any) -> bool:
@@ -51,4 +51,4 @@ def needs_records(environment: Any) -> bool:
     """Whether the test gets a run directory."""
     options = environment.parsed_options
     has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())
-    return _records_every_test or has_option or needs_verdict(environment) or rate_scope(environment).counts == TASKS
+    return records_every_test or has_option or needs_verdict(environment) or rate_scope(environment).counts == TASKS

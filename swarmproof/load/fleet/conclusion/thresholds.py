@@ -4,7 +4,7 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from swarmproof.judge.checks.performance.limits import ThresholdError, _table, split_limits
+from swarmproof.judge.checks.performance.limits import ThresholdError, limit_table, split_limits
 from swarmproof.load.own_options import own_option
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
@@ -18,7 +18,7 @@ def given(options: Any) -> dict[str, str]:
 def note(run: RunDirectory, limits: dict[str, str]) -> None:
     """Add thresholds to run.json, beside those of a plan."""
     if limits:
-        update_run_info(run, RunInfo(thresholds=_table([*read_run_info(run).thresholds.items(), *limits.items()])))
+        update_run_info(run, RunInfo(thresholds=limit_table([*read_run_info(run).thresholds.items(), *limits.items()])))
 
 
 def add_options(parser: Any) -> None:

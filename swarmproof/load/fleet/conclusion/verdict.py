@@ -9,20 +9,20 @@ import subprocess
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from swarmproof.core.exit_codes import _BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, _worst
+from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, worst
 from swarmproof.load.fleet.conclusion.claims import needs_verdict
 from swarmproof.load.fleet.conclusion.locust_exit import locust_exit
 from swarmproof.load.fleet.conclusion.script_exit import exit_status
 from swarmproof.load.fleet.conclusion.summary import stream_of
 from swarmproof.load.fleet.startup.launch import is_planned
-from swarmproof.load.locust_adapter.runners import _forget_unhandled_exception
+from swarmproof.load.locust_adapter.runners import forget_unhandled_exception
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import update_load_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.junit_file import WorstTest, mark_unfinished, request_junit_file
-from swarmproof.report.result import _process_exit_code
+from swarmproof.report.result import process_exit_code
 from swarmproof.targets.runtime.lost_output import write_or_drop
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 
@@ -59,9 +59,9 @@ class Verdicts:
     def expect(self) -> None:
         """A test was started in the web UI. It counts as unknown unless it begins and is concluded."""
         if self._lacks_verdict:
-            self._worst.exit_code = _worst(self._worst.exit_code, EXIT_UNKNOWN)
+            self._worst.exit_code = worst(self._worst.exit_code, EXIT_UNKNOWN)
         elif self.is_due:  # Locust keeps these for the whole process, but they belong to the previous result
-            _forget_unhandled_exception()
+            forget_unhandled_exception()
             if chosen := self._environment.process_exit_code:
                 self._earlier_exit_code = self._earlier_exit_code or chosen
                 self._environment.process_exit_code = None
@@ -72,7 +72,7 @@ class Verdicts:
     def begin(self, run: RunDirectory | None) -> None:
         """A test begins; `run` is None if it is not recorded. Errors: OSError."""
         if self.is_due and self._lacks_verdict:  # the final reads of the previous test raised
-            self._worst.exit_code = _worst(self._worst.exit_code, EXIT_UNKNOWN)
+            self._worst.exit_code = worst(self._worst.exit_code, EXIT_UNKNOWN)
         self.is_due = self._lacks_verdict = run is not None and self._is_needed()
         if self._junit and run is not None:
             mark_unfinished(self._junit)
@@ -104,11 +104,11 @@ class Verdicts:
         exit_code = self._worst.exit_code
         if self._lacks_verdict:
             logger.warning("there is no verdict: the test did not begin, or was interrupted before it was checked")
-            exit_code = _worst(exit_code, EXIT_UNKNOWN)
+            exit_code = worst(exit_code, EXIT_UNKNOWN)
         elif exit_code and self._worst.run not in (None, last):
             logger.warning("an earlier test decides the exit code: %s", self._worst.run and self._worst.run.path)
         if exit_code and not self._environment.process_exit_code:
-            self._environment.process_exit_code = _process_exit_code(exit_code, locust_exit(self._environment))
+            self._environment.process_exit_code = process_exit_code(exit_code, locust_exit(self._environment))
 
 
 def conclude_in_child(run: RunDirectory) -> Judged:
@@ -116,7 +116,7 @@ def conclude_in_child(run: RunDirectory) -> Judged:
     command = own_program(__package__, str(run.path))
     done = subprocess.run(command, env=os.environ | own_environment(), stdout=subprocess.PIPE, check=False)
     text = done.stdout.decode(errors="replace")
-    if text and done.returncode in _BY_SEVERITY:
+    if text and done.returncode in BY_SEVERITY:
         return Judged(done.returncode, text)
     logger.error("no verdict: the check of %s ended with status %d", run.path, done.returncode)
     return Judged(EXIT_HARNESS, text)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, Final
 
-from swarmproof.judge.checks.performance.limits import Limit, _stored_limits, measure
+from swarmproof.judge.checks.performance.limits import Limit, measure, stored_limits
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.records.measurements.latency import LatencyStore
 
@@ -37,4 +37,4 @@ class Watch:
 
 def valid_limits(facts: dict[str, Any]) -> Iterator[Limit]:
     """The thresholds in run.json that can be parsed; the verdict reports the others."""
-    return (one for one in _stored_limits(limits_of(facts)) if isinstance(one, Limit))
+    return (one for one in stored_limits(limits_of(facts)) if isinstance(one, Limit))

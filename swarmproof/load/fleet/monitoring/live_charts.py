@@ -9,7 +9,7 @@ import gevent
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.charts import PERIODS, Chart, periods_cell, time_axis
-from swarmproof.judge.outages.impact import _incidents_of, _unplanned, impacts_of
+from swarmproof.judge.outages.impact import impacts_of, incidents_of, unplanned
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.load.fleet.load_control.time_slices import PAUSE_S
@@ -63,12 +63,12 @@ class LiveCharts:
         if inputs != self._rows_of and time.monotonic() >= self._rows_fresh_until:
             self._rows_of, self._rows_fresh_until, began = inputs, float("inf"), time.process_time()
             try:
-                incidents = _incidents_of(self.store, facts, until_s, self._pause)
+                incidents = incidents_of(self.store, facts, until_s, self._pause)
                 impacts = impacts_of(faults, self.store, facts, end_s=until_s, pause=self._pause, incidents=incidents)
             finally:
                 self._rows_fresh_until = time.monotonic() + (time.process_time() - began) / _MAX_SHARE
             self._rows = {impact.fault.id: {PERIODS: periods_cell(impact.downtime)} for impact in impacts}
-            others = _unplanned(incidents, impacts, facts)
+            others = unplanned(incidents, impacts, facts)
             self._unplanned = joined((one.begin_s, one.end_s) for one in others if not one.is_doubtful)
 
     def _pause(self) -> None:

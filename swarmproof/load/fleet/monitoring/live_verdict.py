@@ -10,9 +10,9 @@ from swarmproof.judge.checks.performance.limits import (
     RECOVERY,
     Limit,
     ThresholdError,
-    _stored_limits,
-    _why_inapplicable,
     measure,
+    stored_limits,
+    why_inapplicable,
 )
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
@@ -62,7 +62,7 @@ class Standing:
 def standing(live: Live) -> Standing:
     """The verdict of the run when there is one, else what can be said so far."""
     if live.run is None:
-        return Standing(NO_RUN, _why_no_run(live))
+        return Standing(NO_RUN, why_no_run(live))
     judged = live.verdict()
     if judged:
         return _judged(judged, live.info().harness_problems)
@@ -79,7 +79,7 @@ def standing(live: Live) -> Standing:
     return Standing(NOT_JUDGED, f"`swarmproof check {live.run.path}` checks this run", checks)
 
 
-def _why_no_run(live: Live) -> str:
+def why_no_run(live: Live) -> str:
     """The text for a page that has no run to show."""
     if live.problem:
         return live.problem
@@ -133,12 +133,12 @@ def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
 
 
 def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
-    for limit in _stored_limits(limits_of(live.facts())):
+    for limit in stored_limits(limits_of(live.facts())):
         if isinstance(limit, ThresholdError):
             yield "threshold", MISSED, str(limit)
             continue
         measured = _measured(live, limit)
-        if why := _why_inapplicable(live.store, limit):
+        if why := why_inapplicable(live.store, limit):
             yield "threshold", UNKNOWN, f"{limit}: {why}"
         elif measured is None:
             yield "threshold", LATER, str(limit)

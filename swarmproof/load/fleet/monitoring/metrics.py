@@ -41,7 +41,7 @@ from swarmproof.records.run_directory import (
     VERDICT_JSON,
     RunDirectory,
 )
-from swarmproof.report.result import _process_exit_code, result_of
+from swarmproof.report.result import process_exit_code, result_of
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -159,7 +159,7 @@ class RunCollector(Collector):
                 requests.add_metric([operation, outcome], count)
             for kind, family in families.items():
                 histogram = store.histogram(operation, kind)
-                family.add_metric([operation], buckets=_buckets(histogram), sum_value=histogram.sum_us / 1e6)
+                family.add_metric([operation], buckets=cumulative_buckets(histogram), sum_value=histogram.sum_us / 1e6)
             histogram = store.histogram(operation)
             for quantile in QUANTILES:
                 labels = {"operation": operation, "quantile": f"{quantile:g}"}
@@ -254,7 +254,7 @@ class RunCollector(Collector):
     def _result(self, run: RunDirectory) -> str:
         info = RunInfo.from_json(self._files.json(run, RUN_JSON))
         result = result_of(self._files.json(run, VERDICT_JSON), info.harness_problems, info.load.locust_exit)
-        if result.exit_code == EXIT_VALID and result.locust and _process_exit_code(EXIT_VALID, result.locust):
+        if result.exit_code == EXIT_VALID and result.locust and process_exit_code(EXIT_VALID, result.locust):
             return _LOCUST_FAILED
         return _RESULTS[result.exit_code]
 
@@ -318,7 +318,7 @@ def _counters(name: str, text: str, counts: Mapping[Any, int], *labels: str) -> 
     return family
 
 
-def _buckets(histogram: Histogram) -> list[tuple[str, float]]:
+def cumulative_buckets(histogram: Histogram) -> list[tuple[str, float]]:
     """Return the cumulative count for each bound in `BUCKETS_S`, exact to the histogram's three digits."""
     tops_us = highest_equivalent_us(histogram.indices)
     ends = np.searchsorted(tops_us, [round(bound * 1e6) for bound in BUCKETS_S], side="right")

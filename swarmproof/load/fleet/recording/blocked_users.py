@@ -19,11 +19,11 @@ from swarmproof.load.locust_adapter.frames import calls_tasks
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.records.measurements.evidence import (
-    _USERS_ASLEEP,
-    _USERS_ENDED,
-    _USERS_QUIET,
-    _USERS_STARTED,
     BLOCKED_AFTER_S,
+    USERS_ASLEEP,
+    USERS_ENDED,
+    USERS_QUIET,
+    USERS_STARTED,
 )
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.lineage import lineage
@@ -76,9 +76,9 @@ class BlockedUsers:
                 stayed += 1
                 if not getattr(greenlet, "is_counted", False):
                     greenlet.is_counted, self._users = True, self._users + 1
-                    recorder.evidence.count_activity(_USERS_STARTED, 1)
+                    recorder.evidence.count_activity(USERS_STARTED, 1)
             yield
-        recorder.evidence.count_activity(_USERS_ENDED, self._users - stayed)
+        recorder.evidence.count_activity(USERS_ENDED, self._users - stayed)
         self._users = stayed
 
     def finish(self) -> None:
@@ -97,9 +97,9 @@ class BlockedUsers:
         is_waiting = state_of(user) == WAITING
         before, greenlet.activity_ns = getattr(greenlet, "activity_ns", None), max(reported_ns, sent_ns)
         if greenlet.activity_ns == before:
-            recorder.evidence.count_activity(_USERS_QUIET, 1)
+            recorder.evidence.count_activity(USERS_QUIET, 1)
             if sent_ns and (is_waiting or _sleeps(greenlet.gr_frame)):
-                recorder.evidence.count_activity(_USERS_ASLEEP, 1)
+                recorder.evidence.count_activity(USERS_ASLEEP, 1)
         if is_waiting or not (frames := _untracked_call(greenlet.gr_frame)):
             return
         if wait is None or wait.task is not frames[-1] or reported_ns > wait.since_ns:

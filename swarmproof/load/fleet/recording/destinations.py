@@ -10,7 +10,7 @@ from collections import Counter
 from typing import Any, Final
 
 from swarmproof.load.fleet.recording.observers import is_observing
-from swarmproof.records.measurements.evidence import _CONNECTS, DATAGRAM_CONNECTS, Evidence
+from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence
 from swarmproof.records.run.traffic import UNIX, address_of
 from swarmproof.records.run_directory import CONTROL_SOCKET
 
@@ -53,7 +53,7 @@ class Destinations:
         for address, count in list(pending.items()):
             if not (text := spelled(address)).endswith(f"/{CONTROL_SOCKET}"):  # the live page asks the supervisor
                 evidence.count_destination(text, count)
-                evidence.count_activity(_CONNECTS, min(count, connects))
+                evidence.count_activity(CONNECTS, min(count, connects))
                 connects -= count
 
     def _note(self, event: str, sender: socket.socket, address: Any) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.own_options import own_option
-from swarmproof.records.measurements.evidence import _TASKS_STARTED, _TASKS_WITH_REQUEST, Evidence
+from swarmproof.records.measurements.evidence import TASKS_STARTED, TASKS_WITH_REQUEST, Evidence
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, Unanswered, UserError, Waiting
 from swarmproof.records.run.versions import versions
@@ -48,7 +48,7 @@ def kernel_times(options: Any, health: Health) -> dict[str, Any]:
 def evidence_of(store: LatencyStore) -> dict[str, Any]:
     """Return the entries on the locustfile's exceptions, idle users, exhausted resources and unanswered requests."""
     waits = {name: Waiting(count=count, longest_s=us / 1e6) for name, (count, us) in store.unanswered().items()}
-    started, with_request = (store.evidence.activity[key].total() for key in (_TASKS_STARTED, _TASKS_WITH_REQUEST))
+    started, with_request = (store.evidence.activity[key].total() for key in (TASKS_STARTED, TASKS_WITH_REQUEST))
     return LoadInfo(
         tasks_without_request=started - with_request if started else None,
         user_errors=[UserError.from_json(one) for one in user_errors(store.evidence)],

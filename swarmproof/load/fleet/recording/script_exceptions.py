@@ -22,7 +22,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.tracking.lineage import lineage
 from swarmproof.records.workloads import SPECS
-from swarmproof.targets.stores.answering import _error_listeners
+from swarmproof.targets.stores.answering import error_listeners
 
 #: An assert in one of these, called by our clients, is about the codec and not about the server.
 _OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
@@ -134,7 +134,7 @@ def is_users_file(name: str) -> bool:
 def watch_user_code(environment: Any) -> None:
     """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
     environment.events.user_error.add_listener(on_user_error)
-    _error_listeners.append(_on_store_error)
+    error_listeners.append(_on_store_error)
     seen: set[type] = set()
     for user_class in environment.user_classes:
         _report_errors(user_class, "__init__", environment)

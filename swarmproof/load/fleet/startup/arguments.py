@@ -14,9 +14,9 @@ from typing import Any, Final, NoReturn
 from swarmproof.load.fleet.startup.plan_options import (
     OF_OUR_USERS,
     UNRECOGNIZED,
-    _goes_to_swarmproof,
     find_flag,
     fit,
+    goes_to_swarmproof,
     key_of,
     pack,
     read_options,
@@ -239,7 +239,7 @@ class _Sorter:
     def _warn_of_both(self, flag: str, *, is_ours: bool) -> None:
         ours = PREFIX + flag[2:] if flag.startswith("--") else "its long name"
         self._answer.warnings.append(
-            _goes_to_swarmproof(flag)
+            goes_to_swarmproof(flag)
             if is_ours
             else f"{flag} goes to the locustfile; for swarmproof's option of that name, write {ours}"
         )

@@ -33,4 +33,4 @@ def idle_options(environment: Any) -> Iterator[str]:
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
         yield "--metrics-host has no effect without --metrics-port"
     if parsed.headless:  # the start form can still change the host and the options
-        yield from import_module("swarmproof.load.options")._without_effect(environment)  # `load` is built on `fleet`
+        yield from import_module("swarmproof.load.options").without_effect(environment)  # `load` is built on `fleet`

@@ -11,7 +11,7 @@ from locust.runners import WorkerRunner
 
 from swarmproof.load.fleet.startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
 from swarmproof.load.fleet.startup.jobs import PlanContext
-from swarmproof.load.fleet.startup.script_output import _announce_host
+from swarmproof.load.fleet.startup.script_output import announce_host
 from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.observations import Observation, append_observation
 
@@ -24,7 +24,7 @@ def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> N
 
     @events.init.add_listener  # type: ignore[untyped-decorator]
     def on_init(environment: Any, **_: Any) -> None:
-        apply_plan(environment, context, refuse, _announce_host)
+        apply_plan(environment, context, refuse, announce_host)
         # Workers that the user starts get them with the other options.
         environment.parsed_options.run_hosts = {user.__name__: user.host for user in environment.user_classes}
         environment.parsed_options.run_ports = separate_ports(environment)

@@ -121,6 +121,6 @@ def _one_use(flag: str, action: argparse.Action | None, value: str) -> list[str]
     return [f"{flag}={value}"] if action is not None and is_flag else spelled(flag, [value])
 
 
-def _goes_to_swarmproof(flag: str) -> str:
+def goes_to_swarmproof(flag: str) -> str:
     """The warning for an option that `swarmproof run` has taken although the locustfile defines it too."""
     return f"{flag} goes to swarmproof; for the locustfile's option of that name, write -o {key_of(flag)}=VALUE"

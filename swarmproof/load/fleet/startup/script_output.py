@@ -79,7 +79,7 @@ def marking_script_output() -> Iterator[None]:
         sys.stderr = plain  # the supervisor reports a crash in one sentence
 
 
-def _announce_host(line: str) -> None:
+def announce_host(line: str) -> None:
     """In a Locust process: have the supervisor print a line about a class's host."""
     print(_HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
 

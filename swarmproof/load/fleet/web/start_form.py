@@ -24,7 +24,7 @@ from swarmproof.load.fleet.conclusion import thresholds
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.run_time import keep_web_timer
-from swarmproof.load.own_options import _is_own_name, own_name
+from swarmproof.load.own_options import is_own_name, own_name
 
 #: How long a request waits for the previous test's verdict. Clients and proxies often give up after 30 s.
 _WAIT_S: Final = 25.0
@@ -116,7 +116,7 @@ class SwarmGate:
     def _is_fixed(self, name: str) -> bool:
         if name in ("host", "run_time", "user_classes", "shape_class"):
             return True
-        return name not in _EDITABLE and _is_own_name(self._environment.parsed_options, name)
+        return name not in _EDITABLE and is_own_name(self._environment.parsed_options, name)
 
     def _is_unchanged(self, name: str) -> bool:
         environment, text = self._environment, request.form[name]

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from swarmproof.judge.outages.recovery import bound_of
 from swarmproof.load.fleet.monitoring.live_run import Live
-from swarmproof.load.fleet.monitoring.live_verdict import _why_no_run, standing
+from swarmproof.load.fleet.monitoring.live_verdict import standing, why_no_run
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.run.faults import FaultRecord
 
@@ -96,7 +96,7 @@ def percentile_rows(live: Live) -> list[Row]:
         }
         for kind, summary in live.summaries()
     ]
-    reason = "no operation has completed yet" if live.run else _why_no_run(live)
+    reason = "no operation has completed yet" if live.run else why_no_run(live)
     return rows or [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": reason}]
 
 

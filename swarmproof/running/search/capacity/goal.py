@@ -15,7 +15,7 @@ from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.overrides import Overrides, _typed_limits, override, parsed
+from swarmproof.running.plan.overrides import Overrides, override, parsed, typed_limits
 from swarmproof.running.search.variants import BasePlan
 
 #: A server that sheds load answers quickly, and would meet any limit on latency.
@@ -80,7 +80,7 @@ class Goal:
 def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     """Errors: PlanError, TargetError."""
     plan = base.plan
-    limits, notes = _limits(plan._limits, wishes.thresholds)
+    limits, notes = combine_limits(plan._limits, wishes.thresholds)
     if plan.fault:
         notes.append("the plan's own faults were left out; --fault gives the capacity under a fault")
     if wishes.by not in (None, "rate", "users"):
@@ -125,8 +125,8 @@ def _is_on_a_number(limit: Limit) -> bool:
     return not limit._is_upper or limit.operation.startswith(METRIC_PREFIX)
 
 
-def _limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
-    typed = [read_limit(left, right) for left, right in _typed_limits(given)]
+def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
+    typed = [read_limit(left, right) for left, right in typed_limits(given)]
     limits, notes = [], []
     for limit in dict.fromkeys([*of_plan, *typed]):
         is_number = _is_on_a_number(limit)

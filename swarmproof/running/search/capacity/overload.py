@@ -50,13 +50,13 @@ def read_recovery(trial: Trial, goal: Goal, stages: list[Stage], capacity_per_s:
     if (deaths := contents.info.unexpected_deaths) and "services" not in trial.checks_with("valid"):
         return Recovery(trial, overload, after, False, reason=deaths[0].partition("\n")[0].removesuffix(":"))
     ended_s = sum(one.duration_s for one in stages[:-1]) + ARRIVALS_LEAD_S * goal.by_rate
-    recovers, after_s, reason = _judge(contents.latency, goal, stages, ended_s, capacity_per_s)
+    recovers, after_s, reason = judge(contents.latency, goal, stages, ended_s, capacity_per_s)
     if recovers is False and (late := read_step(Step(after.level, 0, "", trial), goal, ended_s, ()).generator):
         return Recovery(trial, overload, after, None, reason=f"the load generator {late}")
     return Recovery(trial, overload, after, recovers, after_s, reason)
 
 
-def _judge(
+def judge(
     store: LatencyStore, goal: Goal, stages: list[Stage], elapsed_s: float, capacity_per_s: float
 ) -> tuple[bool | None, float | None, str]:
     """Return whether it recovered, after how long, and why not. The overload ended `elapsed_s` into the load."""

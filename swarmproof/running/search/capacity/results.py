@@ -23,10 +23,10 @@ def find_capacity(base: BasePlan, wishes: Wishes, settings: Settings) -> int:
     goal = read_goal(base, wishes)
     series = Series("capacity", base, settings)
     finder = Finder(series, goal)
-    return series.conduct(finder.search, lambda: _Result(finder, series).summary(), goal.faults)
+    return series.conduct(finder.search, lambda: Result(finder, series).summary(), goal.faults)
 
 
-class _Result:
+class Result:
     def __init__(self, finder: Finder, series: Series) -> None:
         self._finder, self._series, self._goal = finder, series, finder.goal
         self._passing, self._failing = finder.bracket.passing, finder.bracket.failing

@@ -8,7 +8,7 @@ from typing import Any, Final
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE
 from swarmproof.judge.checks.performance.hidden_waits import why_undecided
-from swarmproof.judge.checks.performance.limits import _why_inapplicable
+from swarmproof.judge.checks.performance.limits import why_inapplicable
 from swarmproof.judge.checks.performance.stream_limits import why_streams_are_missing
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
@@ -131,7 +131,7 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
             contents.latency, limit, [(start, window.until)]
         ):
             step.breaches.append(Breach(name_of(limit), why))
-    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := _why_inapplicable(contents.latency, limit)))
+    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := why_inapplicable(contents.latency, limit)))
     step.doubt = next(unfit, step.doubt)
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}

@@ -12,8 +12,8 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from swarmproof.judge.checks.performance.limit_names import find_request
-from swarmproof.judge.checks.performance.limits import Limit, _why_inapplicable, measure
-from swarmproof.records.measurements.evidence import _TASK_US, _TASKS_ENDED, _TASKS_STARTED
+from swarmproof.judge.checks.performance.limits import Limit, measure, why_inapplicable
+from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS_STARTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
@@ -76,11 +76,11 @@ class Window:
 
     def task_s(self) -> float:
         """The mean duration of the tasks that ended; 0 unless the rate counts tasks."""
-        return sum(self._activity(_TASK_US)) / 1e6 / max(1, sum(self._activity(_TASKS_ENDED)))
+        return sum(self._activity(TASK_US)) / 1e6 / max(1, sum(self._activity(TASKS_ENDED)))
 
     def throughput(self, unit: str = REQUESTS) -> tuple[float, float]:
         """Successful requests or started tasks per second, and the standard error of that."""
-        counts = (self._activity(_TASKS_STARTED) if unit == TASKS else self.successes()) or [0]
+        counts = (self._activity(TASKS_STARTED) if unit == TASKS else self.successes()) or [0]
         return statistics.fmean(counts), statistics.stdev(counts) / len(counts) ** 0.5 if len(counts) > 1 else 0.0
 
     def fail_ratio(self) -> float:
@@ -110,7 +110,7 @@ class Window:
         """
         for limit in goal.limits:
             if (value := self.measure(limit)) is None and needs_samples:
-                why = _why_inapplicable(self.store, limit) or "no such request ended, and no such metric has a value"
+                why = why_inapplicable(self.store, limit) or "no such request ended, and no such metric has a value"
                 yield Breach(name_of(limit), f"{limit.left} was not measured: {why}")
             elif value is not None and not limit.holds(value):
                 yield Breach(name_of(limit), limit.show(value, self.store))

@@ -16,7 +16,7 @@ from swarmproof.running.plan.networks import choose_network, why_isolation_may_b
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.search.explore.recipes import ranked_recipes
 from swarmproof.targets.fuse import disk
-from swarmproof.targets.stores.systems import _HTTP, DATA, LEADER
+from swarmproof.targets.stores.systems import DATA, HTTP, LEADER
 from swarmproof.targets.tables import TargetTable
 
 _why_no_disks = functools.cache(disk.why_unavailable)
@@ -124,7 +124,7 @@ def _speaks_http(caller: TargetTable, service: TargetTable) -> bool:
     names = "|".join(map(re.escape, (service.name or service.kind, *service.instance_fields)))
     url = re.compile(rf"\bhttp://[^\s/]*\{{(?:{names})\.(?:port|nodes)\}}")
     texts = (text for _, text in (*caller.templates(), *caller.file_templates()))
-    return _HTTP in service.capabilities or any(map(url.search, texts))
+    return HTTP in service.capabilities or any(map(url.search, texts))
 
 
 def _filled(template: str, words: Mapping[str, Sequence[str]]) -> Iterator[str]:

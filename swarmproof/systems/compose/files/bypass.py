@@ -36,7 +36,7 @@ class _Published(NamedTuple):
     inner: int
 
 
-def _published_by(service: str, port: Model) -> _Published:
+def published_by(service: str, port: Model) -> _Published:
     span = re.fullmatch(r"([1-9]\d*)(?:-(\d+))?", str(port.get("published")))  # otherwise the engine chooses one
     ports = range(int(span[1]), int(span[2] or span[1]) + 1) if span else range(0)
     host = port.get("host_ip", "").strip("[]")
@@ -73,7 +73,7 @@ class RealStack:
     def __init__(self, models: Sequence[Model]) -> None:
         self.projects = {model["name"] for model in models if "name" in model}
         services = [item for model in models for item in model.get("services", {}).items()]
-        published = (_published_by(name, port) for name, entry in services for port in entry.get("ports", ()))
+        published = (published_by(name, port) for name, entry in services for port in entry.get("ports", ()))
         self._published = [one for one in dict.fromkeys(published) if one.ports and one.protocol in ("tcp", "udp")]
         hosts = {one.host for one in self._published if one.host}
         spelled = [f"[{host}]" if ":" in host else host for host in hosts]

@@ -25,7 +25,7 @@ _JOB_NAME: Final = re.compile(
 _LASTING_NAME: Final = re.compile(r"(^|[-_.])(worker|server|service|consumer|scheduler|daemon|api|web)s?\d*($|[-_.])")
 
 
-class _NotIsolatable(ValueError):
+class NotIsolatable(ValueError):
     """`problems`: each begins with its path in the file. `services`: those that have one, each with its first."""
 
     def __init__(self, problems: Sequence[str], names: Collection[str]) -> None:
@@ -46,7 +46,7 @@ class Service:
     def __init__(self, name: str, model: Model) -> None:
         entry = model["services"][name]
         self.name = name
-        count = _replicas(entry)
+        count = replicas(entry)
         #: Container name -> its service in the run's project. A port can only be pinned for a service of one replica.
         self.instances = {
             name if count == 1 else f"{name}{number}": name if number == 1 else f"{name}-replica-{number}"
@@ -103,7 +103,7 @@ class Definition:
     ) -> None:
         self.real = RealStack([model, *real_models])
         self.built_tags = builds.built_tags(model, self.real.projects)
-        model = {**model, "services": {name: one for name, one in model.get("services", {}).items() if _replicas(one)}}
+        model = {**model, "services": {name: one for name, one in model.get("services", {}).items() if replicas(one)}}
         self.model, self.folder, self.env = model, folder, env
         self.empty = mounts.empty_folders(model, folder, empty)
         if refused := [
@@ -113,7 +113,7 @@ class Definition:
             *builds.refusals(model, self.built_tags),
             *self.real.refusals(model),
         ]:
-            raise _NotIsolatable(refused, model["services"])
+            raise NotIsolatable(refused, model["services"])
         _remember_secrets(model, env)
         self.copied = mounts.replaced_folders(model, self.empty)
         self.services = {name: Service(name, model) for name in model["services"]}
@@ -149,11 +149,11 @@ class Definition:
         return self.services[name]
 
 
-def _has_job_name(service: str) -> bool:
+def has_job_name(service: str) -> bool:
     return bool(_JOB_NAME.search(service.lower())) and not _LASTING_NAME.search(service.lower())
 
 
-def _replicas(entry: Model) -> int:
+def replicas(entry: Model) -> int:
     return int(entry.get("scale", (entry.get("deploy") or {}).get("replicas", 1)))
 
 

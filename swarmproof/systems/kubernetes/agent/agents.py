@@ -14,7 +14,7 @@ from swarmproof.systems.kubernetes.agent.routes import Place
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.member import PodMember
 from swarmproof.systems.kubernetes.workload import Workload
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Namespace
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -29,7 +29,7 @@ class Agents:
         self._definition, self._workloads = definition, workloads
         self._containers = Containers(namespace, run, definition.fault_image)
         self._members = {member.name: member for one in workloads.values() for member in one.members}
-        self._coming: list[_FaultUse] = []
+        self._coming: list[FaultUse] = []
         self.network = PodNetwork(self._containers, network_endpoints(definition), self._places)
         #: By the name of the member.
         self.processes = {name: PodProcesses(self._containers) for name in self._members}
@@ -42,7 +42,7 @@ class Agents:
             self._prepare()
             threading.Thread(target=self._keep_prepared, args=(state,), name="agents", daemon=True).start()
 
-    def note_injection(self, fault: _FaultUse) -> None:
+    def note_injection(self, fault: FaultUse) -> None:
         if fault in self._coming and not fault.repeats:
             self._coming.remove(fault)
 
@@ -74,7 +74,7 @@ class Agents:
             self.processes[member.name].prepare(pod.body)
 
     def _needing(self, program: Program) -> set[str]:
-        faults: Iterable[_FaultUse] = [one for one in self._coming if program_for(one.kind) is program]
+        faults: Iterable[FaultUse] = [one for one in self._coming if program_for(one.kind) is program]
         return {name for fault in faults for name in members_for(self._definition, fault)}
 
     def _places(self) -> Sequence[Place]:

@@ -13,7 +13,7 @@ from swarmproof.systems.kubernetes.agent.container import (
     why_unsupported,
 )
 from swarmproof.systems.kubernetes.definition import Definition, WorkloadSpec
-from swarmproof.targets.base import _FaultUse
+from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Object
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -32,7 +32,7 @@ def network_endpoints(definition: Definition) -> set[str]:
     return {name for workload in able for name in workload.member_names}
 
 
-def members_for(definition: Definition, fault: _FaultUse) -> set[str]:
+def members_for(definition: Definition, fault: FaultUse) -> set[str]:
     """The members whose pods may need an agent."""
     selected = {name for target in fault.targets for name in _members_named(definition, target)}
     if fault.selector in selected:
@@ -42,12 +42,12 @@ def members_for(definition: Definition, fault: _FaultUse) -> set[str]:
     return selected | (_members_named(definition, fault.source) if fault.source else network_endpoints(definition))
 
 
-def workloads_for(definition: Definition, fault: _FaultUse) -> list[WorkloadSpec]:
+def workloads_for(definition: Definition, fault: FaultUse) -> list[WorkloadSpec]:
     members = members_for(definition, fault)
     return [one for one in definition.workloads.values() if members.intersection(one.member_names)]
 
 
-def describe(definition: Definition, faults: Sequence[_FaultUse]) -> list[str]:
+def describe(definition: Definition, faults: Sequence[FaultUse]) -> list[str]:
     """The preflight's lines about the agents."""
     lines = []
     for program in (PROCESSES, TRAFFIC):
@@ -62,7 +62,7 @@ def describe(definition: Definition, faults: Sequence[_FaultUse]) -> list[str]:
     return lines
 
 
-def check(definition: Definition, fault: _FaultUse) -> None:
+def check(definition: Definition, fault: FaultUse) -> None:
     """Raise TargetError if a pod cannot have the agent. Admission is tried where pods exist, and nothing is changed."""
     if (program := program_for(fault.kind)) is None:
         return

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.redaction import remember, remember_secret
-from swarmproof.core.redaction.known import _remember_declared
+from swarmproof.core.redaction.known import remember_declared
 from swarmproof.targets.kubernetes_api import Object
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
@@ -39,7 +39,7 @@ def _remember_plain_values(objects: Sequence[Object]) -> None:
         for value in secret_values(body).values():
             for spelling in (value.strip(), base64.b64encode(value.encode()).decode()):
                 if not any(spelling in name for name in names):
-                    _remember_declared(spelling)
+                    remember_declared(spelling)
 
 
 def title(body: Object) -> str:

@@ -16,7 +16,7 @@ from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.systems.kubernetes.workload import Workload
 from swarmproof.targets.kubernetes_api import Object, Permission, labels
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.runtime.process import TAIL_LINES, _last_lines, describe_log
+from swarmproof.targets.runtime.process import TAIL_LINES, describe_log, last_lines
 
 PERMISSIONS: Final = tuple(Permission(verb, "jobs") for verb in ("create", "list", "delete"))
 _FOR_SERVERS: Final = ("args", "ports", "lifecycle", "readinessProbe", "livenessProbe", "startupProbe")
@@ -82,7 +82,7 @@ def await_job(workload: Workload, job: Object, log_path: Path, why_stopped: Call
             return ""
         about = [one for one in namespace.list("events") if one["involvedObject"].get("name", "").startswith(name)]
         events = [describe(one) for one in about if one.get("type") == "Warning"][-_EVENTS_SHOWN:]
-        return "\n    ".join([failure, *events, describe_log(log_path, _last_lines(log_path, 0, TAIL_LINES))])
+        return "\n    ".join([failure, *events, describe_log(log_path, last_lines(log_path, 0, TAIL_LINES))])
     finally:
         with suppress(TargetError):
             namespace.delete("jobs", name)

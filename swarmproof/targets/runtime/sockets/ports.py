@@ -22,7 +22,7 @@ EPHEMERAL_START_ELSEWHERE = 49152  # IANA's, which macOS and the BSDs use
 LOWEST = 15000  # above the well-known development ports
 ATTEMPTS = 2000
 #: A process keeps so many of its latest ports from other processes.
-_MAX_RESERVED = 64
+MAX_RESERVED = 64
 
 _given: set[int] = set()
 _claims: dict[int, socket.socket] = {}
@@ -70,11 +70,11 @@ def _take_name(name: str, keep: Callable[[socket.socket], None]) -> bool:
 
 def _reserve(holder: socket.socket) -> None:
     _reserved.append(holder)
-    if len(_reserved) > _MAX_RESERVED:
+    if len(_reserved) > MAX_RESERVED:
         _reserved.popleft().close()
 
 
-def _claim(port: int) -> bool:
+def claim(port: int) -> bool:
     """Return whether this process may use a well-known port, which no other swarmproof then gets until it exits.
 
     Seconds pass before a server listens on the port, so two runs that start together would both find it free.
@@ -93,7 +93,7 @@ def require_free(name: str, port: int, host: str = "127.0.0.1") -> None:
 
 def free_ports(count: int, host: str = "127.0.0.1") -> list[int]:
     """`count` different ports that are free now, new in this process, and not recently chosen by another run."""
-    start = _ephemeral_start()
+    start = ephemeral_start()
     if start - LOWEST < 1000:  # an unusual kernel setting: let the kernel choose, it knows best
         return _kernels_choice(count, host)
     found: list[int] = []
@@ -110,13 +110,13 @@ def free_ports(count: int, host: str = "127.0.0.1") -> list[int]:
     return found + _kernels_choice(count - len(found), host)
 
 
-def _withhold(ports: Iterable[int]) -> None:
+def withhold(ports: Iterable[int]) -> None:
     """Keep `free_ports` from giving these out."""
     with _lock:
         _given.update(ports)
 
 
-def _ephemeral_start() -> int:
+def ephemeral_start() -> int:
     try:
         return int(EPHEMERAL_RANGE.read_text().split()[0])
     except (OSError, ValueError, IndexError):

@@ -17,23 +17,23 @@ from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, share
 from swarmproof.records.histories.ledgers import (
-    _ALTERED_ENTRIES,
-    _DELETE,
-    _DISAGREEING_READS,
-    _LATE_ENTRIES,
-    _ONLY_READS,
-    _ORPHAN_ENTRIES,
-    _REFUSED_ENTRIES,
-    _SAW,
-    _UNDECIDED_WRITES,
-    _UNWRITTEN_ENTRIES,
-    _VANISHED_WRITES,
+    ALTERED_ENTRIES,
     DECLARE,
+    DELETE,
+    DISAGREEING_READS,
+    LATE_ENTRIES,
     LEDGER,
+    ONLY_READS,
+    ORPHAN_ENTRIES,
     PROOF,
+    REFUSED_ENTRIES,
+    SAW,
     STOPPED,
+    UNDECIDED_WRITES,
+    UNWRITTEN_ENTRIES,
+    VANISHED_WRITES,
+    LateRead,
     Reading,
-    _LateRead,
 )
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking import entry_evidence, indeterminate
@@ -48,12 +48,12 @@ from swarmproof.workloads.ledger.checking.resource_checks import resource_checks
 from swarmproof.workloads.ledger.checking.tally import Tally, tally
 from swarmproof.workloads.ledger.checking.value_check import CAME_BACK, LOST_EDITS, STALE_READS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.history import (
-    _NOT_PROVED,
     ACKNOWLEDGED,
     INDETERMINATE,
+    NOT_PROVED,
     LedgerHistory,
+    Step,
     Writes,
-    _Step,
     ledgers_in,
 )
 from swarmproof.workloads.ledger.recording.attempts import had_success
@@ -97,11 +97,11 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
 
 def _problem_of(ledger: LedgerHistory, asked: Asked) -> str:
     """A correct reader finds nothing if the run has separated the folder that it reads from the one that is written."""
-    if not (asked._split_folders and ledger.problem.startswith(f"{_NOT_PROVED}: ")):
+    if not (asked._split_folders and ledger.problem.startswith(f"{NOT_PROVED}: ")):
         return ledger.problem
     return (
-        f"{_NOT_PROVED}, possibly because swarmproof split a folder: {asked._split_folders[0]}; "
-        f"mount the outer folder in both services; otherwise{ledger.problem.removeprefix(_NOT_PROVED)}"
+        f"{NOT_PROVED}, possibly because swarmproof split a folder: {asked._split_folders[0]}; "
+        f"mount the outer folder in both services; otherwise{ledger.problem.removeprefix(NOT_PROVED)}"
     )
 
 
@@ -132,7 +132,7 @@ class _Audit:
         of_edits = reopen_steps(ledger._steps, asked._injected)
         reopen_deletions(ledger._steps, asked)
         self._entries: Sequence[Entry] = leader._entries if leader else entries_of(ledger)
-        self._steps: Sequence[_Step] = leader._steps if leader else ledger._steps
+        self._steps: Sequence[Step] = leader._steps if leader else ledger._steps
         self._edits: EntryAudit | None = None
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
@@ -170,7 +170,7 @@ class _Audit:
             self.gap = f"the final read began before the acknowledgement of {plural(int(late.sum()), 'missing write')}"
         if asked.lost_workers:
             self.gap = f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes"
-        if asked.lost_workers and any(step.kind != _SAW for step in self._steps):
+        if asked.lost_workers and any(step.kind != SAW for step in self._steps):
             self.tally = None  # any entry may have been changed or deleted
             return
         if self.how.has_values or (self._entries and not leader):
@@ -219,13 +219,13 @@ class _Audit:
             [facts["refused_present"], *facts["refused_present_refs"]] if facts["refused_present"] else []
         )
         for kind, counted, what in (
-            (_VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
-            (_VANISHED_WRITES, how.reverted, "as last edited in one final read, but not in a later one"),
-            (_DISAGREEING_READS, how.unsteady, f"not the same in every read; {sizes}"),
-            (_ORPHAN_ENTRIES, orphans, f"present here but not in {self.ledger.follows}"),
-            (_REFUSED_ENTRIES, refused, "present although refused"),
-            (_UNWRITTEN_ENTRIES, how.unwritten, "named like this test's refs, but by no recorded write"),
-            (_ALTERED_ENTRIES, how.altered, "similar to this test's refs, but not equal to any"),
+            (VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
+            (VANISHED_WRITES, how.reverted, "as last edited in one final read, but not in a later one"),
+            (DISAGREEING_READS, how.unsteady, f"not the same in every read; {sizes}"),
+            (ORPHAN_ENTRIES, orphans, f"present here but not in {self.ledger.follows}"),
+            (REFUSED_ENTRIES, refused, "present although refused"),
+            (UNWRITTEN_ENTRIES, how.unwritten, "named like this test's refs, but by no recorded write"),
+            (ALTERED_ENTRIES, how.altered, "similar to this test's refs, but not equal to any"),
         ):
             if counted:
                 count, example, *_ = counted
@@ -234,16 +234,16 @@ class _Audit:
         yield from self._late_entries()
         yield from entry_evidence.observations(name, self.ledger, self._edits, self.asked)
         if self._undecided:
-            yield Observation(_UNDECIDED_WRITES, name, f"{name}: {self._undecided}")
+            yield Observation(UNDECIDED_WRITES, name, f"{name}: {self._undecided}")
         elif not self.ledger.follows and facts["acknowledged"]:
             existed = self.tally.copies > 0
             existed[list(self.tally.released)] = True
             yield from indeterminate.observations(name, self.writes, existed, self.asked)
 
-    def _late_reads(self) -> list[_LateRead]:
+    def _late_reads(self) -> list[LateRead]:
         """A fault and its recovery stop the clock, so only a wait that lies wholly outside them counts."""
         windows = self.asked._fault_windows
-        reads = [] if windows is None else [_LateRead(*fields) for fields in self.how.late]
+        reads = [] if windows is None else [LateRead(*fields) for fields in self.how.late]
         return [one for one in reads if all(one.to_ns < first or one.from_ns > last for first, last in windows or ())]
 
     def _late_entries(self) -> Iterator[Observation]:
@@ -253,7 +253,7 @@ class _Audit:
                 f"{self.name}: at least {plural(worst.writes, 'write')} took longer than {self.ledger.within_s:g} s; "
                 f"{worst.oldest_ref} was still missing after {(worst.to_ns - worst.oldest_ns) / 1e9:.1f} s"
             )
-            yield Observation(_LATE_ENTRIES, self.name, text, reads[0].to_ns, reads[-1].to_ns)
+            yield Observation(LATE_ENTRIES, self.name, text, reads[0].to_ns, reads[-1].to_ns)
 
     def as_check(self) -> Check:
         facts = self._evidence()
@@ -346,7 +346,7 @@ class _Audit:
         counts = f"{grouped(facts['indeterminate'])} indeterminate, {grouped(facts['refused'])} refused"
         if why := undecided_among(self.writes, range(len(self.writes.refs)), self.asked)[1]:
             return f"no write was acknowledged ({counts}): {why}"
-        if only_read := next((ref for ref, cause in self.writes.causes.items() if cause == _ONLY_READS), None):
+        if only_read := next((ref for ref, cause in self.writes.causes.items() if cause == ONLY_READS), None):
             return (
                 f"no write was acknowledged ({counts}): a request such as GET counts as a read, and the block had no "
                 f"other ({self.writes.requests[self.writes.refs.index(only_read)]}); if it writes, check the response "
@@ -412,7 +412,7 @@ class _Audit:
             self.ledger.follows
             and not self._edits
             and self.how.reconnections is None
-            and any(step.kind == _DELETE for step in self._steps)
+            and any(step.kind == DELETE for step in self._steps)
         ):
             yield f"{name} for the deleted entries of {self.ledger.follows}"
         if self._interrupted:

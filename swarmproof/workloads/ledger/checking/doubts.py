@@ -10,18 +10,18 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import (
-    _AMBIGUOUS,
-    _BY_SCRIPT,
-    _CONFIRMED,
-    _CONTRADICTED,
-    _REFUSED_LAST,
-    _UNOBSERVED,
+    AMBIGUOUS,
+    BY_SCRIPT,
+    CONFIRMED,
+    CONTRADICTED,
     PARTIAL,
+    REFUSED_LAST,
+    UNOBSERVED,
 )
 from swarmproof.workloads.ledger.checking.indeterminate import outside_faults
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.history import Writes
-from swarmproof.workloads.ledger.recording.attempts import _LOGIN
+from swarmproof.workloads.ledger.recording.attempts import LOGIN
 
 #: The parts of a path that may be ids.
 _IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
@@ -38,19 +38,19 @@ _UNDECIDED: Final = {
         "the request with the ref succeeded and another failed",
         "call ref.acknowledge() or ref.unknown() in that case",
     ),
-    _AMBIGUOUS: (
+    AMBIGUOUS: (
         "different requests to one path had different results, and may be retries or separate operations",
         "call ref.acknowledge() when the one that writes succeeds, and otherwise ref.unknown()",
     ),
-    _CONFIRMED: (
+    CONFIRMED: (
         "a request succeeded, but another failed, or the script raised or failed the response",
         "call ref.acknowledge() as soon as the write is confirmed, and ref.unknown() if it is not",
     ),
-    _CONTRADICTED: (
+    CONTRADICTED: (
         "a request succeeded, and a later one was refused",
         "call ref.acknowledge() if the first stores the write, and otherwise ref.refuse()",
     ),
-    _UNOBSERVED: (
+    UNOBSERVED: (
         "swarmproof could not see the response to the write in its block",
         "check the response in the block, and call ref.acknowledge() or ref.unknown()",
     ),
@@ -66,11 +66,11 @@ def why_undecided(writes: Writes, counted: Tally, asked: Asked) -> str:
     counted.visible[doubtful] = False
     if count or doubtful:
         return f"{plural(count + len(doubtful), 'missing write')} may be lost: {doubt or why}"
-    refused = {ref for ref, cause in writes.causes.items() if cause in (_REFUSED_LAST, _CONTRADICTED)}
+    refused = {ref for ref, cause in writes.causes.items() if cause in (REFUSED_LAST, CONTRADICTED)}
     rows = [row for row, ref in enumerate(writes.refs if refused else ()) if ref in refused and counted.copies[row]]
     if not rows:
         return ""
-    cause, remedy = _UNDECIDED[_CONTRADICTED]
+    cause, remedy = _UNDECIDED[CONTRADICTED]
     what = plural(len(rows), "existing write")
     return f"{what} may have been refused: {cause} ({writes.requests[rows[0]]}); {remedy}"
 
@@ -79,9 +79,9 @@ def undecided_among(writes: Writes, rows: Iterable[int], asked: Asked) -> tuple[
     """Count those among some indeterminate writes, and give the cause and remedy of the first."""
     causes, refs = writes.causes, writes.refs
     undecided = [row for row in rows if causes.get(refs[row]) in _UNDECIDED]
-    if _CONFIRMED in causes.values():  # a fault is expected to break blocks off between their steps
+    if CONFIRMED in causes.values():  # a fault is expected to break blocks off between their steps
         outside = outside_faults(writes, asked)
-        undecided = [row for row in undecided if outside[row] or causes[refs[row]] != _CONFIRMED]
+        undecided = [row for row in undecided if outside[row] or causes[refs[row]] != CONFIRMED]
     if not undecided:
         return 0, ""
     cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]
@@ -93,7 +93,7 @@ def _doubtful_losses(writes: Writes, is_lost: Bools, is_found: Bools) -> tuple[l
     """Return the missing writes whose acknowledgement may have been none, and the cause and remedy of the first."""
     lost = [(row, writes.requests[row] or "") for row in np.flatnonzero(is_lost).tolist()]
     # A 201 shows that the steps did write, and so does the script's word.
-    lost = [(row, text) for row, text in lost if not _CREATED.search(text) and _BY_SCRIPT not in text]
+    lost = [(row, text) for row, text in lost if not _CREATED.search(text) and BY_SCRIPT not in text]
     if not lost:
         return [], ""
     stored = {writes.requests[row] or "" for row in np.flatnonzero(is_found).tolist()}
@@ -123,7 +123,7 @@ def _doubtful_losses(writes: Writes, is_lost: Bools, is_found: Bools) -> tuple[l
 
 
 def _was_left_early(stored: Collection[str]) -> _Test:
-    complete = {_steps(text) for text in stored if _BY_SCRIPT not in text}
+    complete = {_steps(text) for text in stored if BY_SCRIPT not in text}
     beginnings = {steps[:count] for steps in complete for count in range(1, len(steps))} - complete
     return lambda text: _steps(text) in beginnings
 
@@ -136,7 +136,7 @@ def _was_sent_elsewhere(stored: Collection[str]) -> _Test:
     usual = {path for text in stored for path in _destinations(text)}
     if len(usual) <= _MAX_DESTINATIONS:
         return lambda text: not _destinations(text) <= usual
-    return lambda text: any(path not in usual and _LOGIN.search(path) for path in _destinations(text))
+    return lambda text: any(path not in usual and LOGIN.search(path) for path in _destinations(text))
 
 
 def _destinations(description: str) -> set[str]:

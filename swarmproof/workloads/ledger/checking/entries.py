@@ -11,15 +11,15 @@ import numpy as np
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.records.histories.entry_values import digest_of, fields_of
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW, WRITE
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
 from swarmproof.workloads.ledger.history import (
     ACKNOWLEDGED,
     INDETERMINATE,
     REFUSED,
     LedgerHistory,
+    Step,
     Writes,
-    _new_tuple,
-    _Step,
+    new_tuple,
 )
 
 
@@ -31,32 +31,32 @@ class Entry:
     row: int | None
     key: str
     #: By the time of their calls. The first is its write, if it has one.
-    steps: list[_Step] = field(default_factory=list)
+    steps: list[Step] = field(default_factory=list)
     has_deletions: bool = False
     has_reads: bool = False
 
-    def deletions(self) -> list[_Step]:
+    def deletions(self) -> list[Step]:
         """Return those that were not refused."""
         if not self.has_deletions:
             return []
-        return [step for step in self.steps if step.kind == _DELETE and step.outcome != REFUSED]
+        return [step for step in self.steps if step.kind == DELETE and step.outcome != REFUSED]
 
-    def final_deletion(self) -> _Step | None:
+    def final_deletion(self) -> Step | None:
         """Return the first acknowledged deletion that nothing may have undone."""
         for deletion in self.deletions():
             if deletion.outcome == ACKNOWLEDGED and not any(map(_may_recreate, self.steps, repeat(deletion))):
                 return deletion
         return None
 
-    def edits(self) -> Iterator[_Step]:
+    def edits(self) -> Iterator[Step]:
         """Yield the steps that set values. The write ends before a change begins, even if its block is still open."""
         changed_ns = min(
-            (one.call_ns for one in self.steps if one.kind == _CHANGE and one.outcome == ACKNOWLEDGED), default=LARGEST
+            (one.call_ns for one in self.steps if one.kind == CHANGE and one.outcome == ACKNOWLEDGED), default=LARGEST
         )
         for step in self.steps:
             if step.kind == WRITE and step.return_ns >= changed_ns:
                 yield step._replace(return_ns=max(step.call_ns, changed_ns - 1), outcome=ACKNOWLEDGED)
-            elif step.kind in (WRITE, _CHANGE):
+            elif step.kind in (WRITE, CHANGE):
                 yield step
 
     def possible_values(self) -> dict[str, set[str]]:
@@ -74,14 +74,14 @@ class Entry:
         return possible
 
 
-def _may_recreate(step: _Step, deletion: _Step) -> bool:
+def _may_recreate(step: Step, deletion: Step) -> bool:
     """A PUT creates what is absent, and so may whatever a script sends to an entry that it knows to be deleted."""
-    if step.kind in (_SAW, _DELETE) or step.outcome == REFUSED:
+    if step.kind in (SAW, DELETE) or step.outcome == REFUSED:
         return False
     is_late = step.may_repeat or (step.kind != WRITE and step.return_ns >= deletion.call_ns)
     if is_late and (step.kind == WRITE or "PUT " in step.request):
         return True
-    return step.kind == _CHANGE and step.outcome == ACKNOWLEDGED and step.call_ns > deletion.return_ns
+    return step.kind == CHANGE and step.outcome == ACKNOWLEDGED and step.call_ns > deletion.return_ns
 
 
 def entries_of(ledger: LedgerHistory) -> list[Entry]:
@@ -100,7 +100,7 @@ def entries_of(ledger: LedgerHistory) -> list[Entry]:
     numbers[rows], numbers[len(call_ns) :] = np.arange(len(rows)), np.arange(len(rows), size)
     owners = numbers[owners]
     kinds = np.array(list(map(attrgetter("kind"), steps)), object)
-    has_deletions, has_reads = (np.bincount(owners[kinds == kind], minlength=size) > 0 for kind in (_DELETE, _SAW))
+    has_deletions, has_reads = (np.bincount(owners[kinds == kind], minlength=size) > 0 for kind in (DELETE, SAW))
     order = np.lexsort((np.fromiter(map(attrgetter("call_ns"), steps), np.int64, len(steps)), owners))
     ordered = np.fromiter(steps, object, len(steps))[order].tolist()
     ends = np.cumsum(np.bincount(owners, minlength=size)).tolist()
@@ -113,7 +113,7 @@ def entries_of(ledger: LedgerHistory) -> list[Entry]:
     return list(map(Entry, chain(written, repeat(None)), keys, groups, has_deletions.tolist(), has_reads.tolist()))
 
 
-def _owners(writes: Writes, steps: list[_Step]) -> tuple[Ints, list[str]]:
+def _owners(writes: Writes, steps: list[Step]) -> tuple[Ints, list[str]]:
     """Return the row of each step's write, and the keys that have none. Their numbers follow the last row."""
     rows, ids = dict(zip(writes.refs, count())), _IdOwners(writes)
     owners = np.fromiter(map(rows.get, map(attrgetter("key"), steps), repeat(-1)), np.int64, len(steps))
@@ -124,7 +124,7 @@ def _owners(writes: Writes, steps: list[_Step]) -> tuple[Ints, list[str]]:
     return owners, list(foreign)
 
 
-def _as_steps(writes: Writes, rows: Ints, refs: list[str]) -> Iterator[_Step]:
+def _as_steps(writes: Writes, rows: Ints, refs: list[str]) -> Iterator[Step]:
     """Return the writes in these rows, which have these refs."""
     places, outcomes = rows.tolist(), np.asarray(writes.outcomes)[rows]
     columns = (
@@ -137,7 +137,7 @@ def _as_steps(writes: Writes, rows: Ints, refs: list[str]) -> Iterator[_Step]:
         [writes.requests[row] or "" for row in places],
         map(writes.attempts.__contains__, refs),
     )
-    return map(_new_tuple, repeat(_Step), zip(*columns, strict=False))
+    return map(new_tuple, repeat(Step), zip(*columns, strict=False))
 
 
 class _IdOwners:
@@ -147,7 +147,7 @@ class _IdOwners:
         self._writes = writes
         self._rows: dict[str, list[int]] | None = None
 
-    def at(self, step: _Step) -> int | None:
+    def at(self, step: Step) -> int | None:
         writes = self._writes
         if self._rows is None:
             self._rows = {}

@@ -13,7 +13,7 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.entry_values import WHOLE, Values, digest_of, fields_of, label_of, values_of
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW, READ, WRITE
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, READ, SAW, WRITE
 from swarmproof.workloads.ledger.checking.entries import Entry
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.checking.value_check import (
@@ -31,8 +31,8 @@ from swarmproof.workloads.ledger.history import (
     REFUSED,
     FinalRead,
     LedgerHistory,
+    Step,
     Writes,
-    _Step,
 )
 
 KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
@@ -44,10 +44,10 @@ _STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
 _IN_FLIGHT_NS: Final = 1_000_000_000
 
 
-def reopen_deletions(steps: list[_Step], asked: Asked) -> None:
+def reopen_deletions(steps: list[Step], asked: Asked) -> None:
     """Make a deletion that found nothing indeterminate if a proxy may have sent it twice: in a fault, or when slow."""
     for place, step in enumerate(steps):
-        if step.outcome == REFUSED and step.kind == _DELETE and _NOT_FOUND.search(step.request):
+        if step.outcome == REFUSED and step.kind == DELETE and _NOT_FOUND.search(step.request):
             in_fault = (
                 step.call_ns <= (one.healed_ns or LARGEST) and step.return_ns >= one.requested_ns
                 for one in asked.faults
@@ -75,7 +75,7 @@ class EntryAudit:
         self._listed_before = set(ledger.read.how.listed_before)
         self._is_follower = ledger.follows is not None
         self._within_ns = int((ledger.within_s or 0) * 1e9)
-        self._final = _Step(READ, "", None, ledger.read.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
+        self._final = Step(READ, "", None, ledger.read.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
         #: Why finding nothing would prove nothing.
         self.gap = ""
         #: The acknowledged steps that name neither a write of this test nor an entry that was listed, by kind.
@@ -118,10 +118,10 @@ class EntryAudit:
                 yield Finding(CAME_BACK, entry, deletion, self._final)
             final = None
         elif not exists and entry.row is None and not self._was_there(entry):
-            kind = _DELETE if deletions else _CHANGE
+            kind = DELETE if deletions else CHANGE
             self.unmatched.update(one.kind for one in entry.steps if one.kind == kind and one.outcome == ACKNOWLEDGED)
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
-            done = (one for one in entry.steps if one.kind == _CHANGE and one.outcome == ACKNOWLEDGED)
+            done = (one for one in entry.steps if one.kind == CHANGE and one.outcome == ACKNOWLEDGED)
             yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
         if not self._is_follower and entry.has_reads:
             entry = self._without_absences(entry)
@@ -133,7 +133,7 @@ class EntryAudit:
     def _was_there(self, entry: Entry) -> bool:
         """Return whether an entry of others is known to have existed under a key that the reader uses."""
         if self._read.how.lookup:
-            return any(step.kind == _SAW and step.values != _NULL for step in entry.steps)
+            return any(step.kind == SAW and step.values != _NULL for step in entry.steps)
         return entry.key in self._listed_before
 
     def _is_optional(self, entry: Entry) -> bool:
@@ -170,13 +170,13 @@ class EntryAudit:
 
     def _without_successors(self, entry: Entry, deleted_ns: int) -> Entry:
         """Leave out the reads after a deletion that may have shown another entry under the same id."""
-        if not any(step.kind == _SAW and step.return_ns >= deleted_ns for step in entry.steps):
+        if not any(step.kind == SAW and step.return_ns >= deleted_ns for step in entry.steps):
             return entry
         server_id = None if entry.row is None else self._writes.ids[entry.row]
         is_reused = server_id is not None and self._id_uses[server_id] > 1
 
-        def is_kept(step: _Step) -> bool:
-            is_later = step.kind == _SAW and step.return_ns >= deleted_ns
+        def is_kept(step: Step) -> bool:
+            is_later = step.kind == SAW and step.return_ns >= deleted_ns
             return not (is_later and step.values is not None and (is_reused or _is_foreign(entry, step.values)))
 
         return replace(entry, steps=list(filter(is_kept, entry.steps)))
@@ -188,7 +188,7 @@ class EntryAudit:
     @staticmethod
     def _without_absences(entry: Entry) -> Entry:
         """`saw(ref, None)` means that the entry was absent, unless None was written to it."""
-        if _NULL not in [step.values for step in entry.steps if step.kind == _SAW]:
+        if _NULL not in [step.values for step in entry.steps if step.kind == SAW]:
             return entry
         if any(step.values == _NULL for step in entry.edits()):
             return entry
@@ -196,12 +196,12 @@ class EntryAudit:
         return replace(entry, steps=steps)
 
     def _stale_existence(
-        self, entry: Entry, deletions: Sequence[_Step], deletion: _Step | None, exists: bool
+        self, entry: Entry, deletions: Sequence[Step], deletion: Step | None, exists: bool
     ) -> Iterator[Finding]:
         """An entry that is wrong in the final read has been counted as lost, or as come back."""
         write = entry.steps[0]
         existed = write.kind == WRITE and write.outcome == ACKNOWLEDGED and (exists or bool(deletions))
-        for read in (step for step in entry.steps if step.kind == _SAW):
+        for read in (step for step in entry.steps if step.kind == SAW):
             began_ns = read.call_ns - self._within_ns
             if read.values is not None:
                 if deletion and not exists and deletion.return_ns < began_ns:
@@ -212,7 +212,7 @@ class EntryAudit:
     def _proved(self, findings: Sequence[Finding]) -> Iterator[Finding]:
         """A field that was never read as it was written is probably read in another form, and proves nothing."""
         matched = self.values.matched
-        proved = {READ: matched[READ] | set(self._read.how.proved_fields), _SAW: matched[_SAW]}
+        proved = {READ: matched[READ] | set(self._read.how.proved_fields), SAW: matched[SAW]}
         for one in findings:
             if one.field in proved[one.read.kind] or one.kind != WRONG_CONTENTS:
                 yield one
@@ -233,13 +233,13 @@ class EntryAudit:
 
     def _shown_after(self, one: Finding, since_ns: int) -> set[str]:
         """Return the digests that later reads, and the final one, had in the field of a finding."""
-        later = [step.values for step in one.entry.steps if step.kind == _SAW and step.call_ns > since_ns]
+        later = [step.values for step in one.entry.steps if step.kind == SAW and step.call_ns > since_ns]
         reads = (*later, self._state(one.entry)[1])
         return {digest_of(token) for values in reads for name, token in fields_of(values) if name == one.field}
 
     def _lost_in_fault(self, one: Finding) -> Finding:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
-        if one.kind != STALE_READS or one.step.kind != _CHANGE:
+        if one.kind != STALE_READS or one.step.kind != CHANGE:
             return one
         healed = [fault.healed_ns for fault in self._asked.faults if fault.healed_ns]
         since_ns = max((at for at in healed if one.step.return_ns < at < one.read.call_ns - self._within_ns), default=0)
@@ -255,23 +255,23 @@ def _is_foreign(entry: Entry, values: Values) -> bool:
     return any(name in names and (name, digest_of(token)) not in written for name, token in fields_of(values))
 
 
-def step_counts(steps: Sequence[_Step]) -> dict[str, int]:
+def step_counts(steps: Sequence[Step]) -> dict[str, int]:
     """Return the numbers of acknowledged changes and deletions, of indeterminate ones, and of reads."""
     counts = Counter(map(attrgetter("kind", "outcome"), steps))
     return {
-        "changes": counts[_CHANGE, ACKNOWLEDGED],
-        "deletions": counts[_DELETE, ACKNOWLEDGED],
-        "indeterminate_edits": counts[_CHANGE, INDETERMINATE] + counts[_DELETE, INDETERMINATE],
-        "reads_of_users": counts[_SAW, ACKNOWLEDGED],
+        "changes": counts[CHANGE, ACKNOWLEDGED],
+        "deletions": counts[DELETE, ACKNOWLEDGED],
+        "indeterminate_edits": counts[CHANGE, INDETERMINATE] + counts[DELETE, INDETERMINATE],
+        "reads_of_users": counts[SAW, ACKNOWLEDGED],
     }
 
 
-def unexplained_steps(steps: Sequence[_Step], asked: Asked) -> Iterator[tuple[bool, str]]:
+def unexplained_steps(steps: Sequence[Step], asked: Asked) -> Iterator[tuple[bool, str]]:
     """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
     if (windows := asked._fault_windows) is None:
         return
     indeterminate = [one for one in steps if one.outcome == INDETERMINATE]
-    for kind, noun in ((_CHANGE, "change"), (_DELETE, "deletion")):
+    for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):
         ended = [one for one in indeterminate if one.kind == kind and not _STOPPED.search(one.request)]
         open_steps = [
             one for one in ended if not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)

@@ -10,13 +10,13 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.verdict import grouped, lasting, plural, share
 from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import (
-    _DELETE,
-    _INDETERMINATE_WRITES,
-    _SAW,
-    _STALE_READS,
-    _STALE_RESPONSES,
-    _STALLED_LEDGER,
-    _UNSEEN_EDITS,
+    DELETE,
+    INDETERMINATE_WRITES,
+    SAW,
+    STALE_ENTRY_READS,
+    STALE_RESPONSES,
+    STALLED_LEDGER,
+    UNSEEN_EDITS,
     WRITE,
 )
 from swarmproof.records.run.observations import Observation
@@ -25,9 +25,9 @@ from swarmproof.workloads.ledger.checking.evidence import (
     MAX_EXAMPLES,
     MAX_REFS,
     OUTCOME_NAMES,
-    _marks,
-    _relative_to_fault,
-    _seconds,
+    marks,
+    relative_to_fault,
+    seconds,
 )
 from swarmproof.workloads.ledger.checking.value_check import (
     CAME_BACK,
@@ -55,7 +55,7 @@ def add_evidence(
     for kind, found in findings.items():
         keys = [redact(one.entry.key) for one in found]
         facts[kind], facts[f"{kind}_refs"] = len(found), list(dict.fromkeys(keys))[:MAX_REFS]
-        facts["marks"] += _marks(kind, np.array([one.step.call_ns for one in found], np.int64), keys, asked)
+        facts["marks"] += marks(kind, np.array([one.step.call_ns for one in found], np.int64), keys, asked)
         facts["examples"] += [_example(one, writes, asked) for one in found[:MAX_EXAMPLES]]
 
 
@@ -84,19 +84,19 @@ def observations(name: str, ledger: LedgerHistory, audit: EntryAudit | None, ask
     """Report stale reads, and changes and deletions without a clear outcome."""
     if audit and (stale := audit.findings[STALE_READS]):
         oldest = max(stale, key=lambda one: one.read.call_ns - one.step.return_ns)
-        reads = plural(sum(step.kind == _SAW for step in ledger._steps), "read")
+        reads = plural(sum(step.kind == SAW for step in ledger._steps), "read")
         were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
         age = lasting(oldest.read.call_ns - oldest.step.return_ns)
         text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {_sentence(oldest, asked)}"
         if not ledger._reads_may_be_stale:
-            yield Observation(_STALE_READS, name, text)
+            yield Observation(STALE_ENTRY_READS, name, text)
         elif any(map(audit.has_caught_up, stale)):
-            yield Observation(_STALE_RESPONSES, name, text)
+            yield Observation(STALE_RESPONSES, name, text)
         else:
-            yield Observation(_UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost")
+            yield Observation(UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost")
     for is_most, text in unexplained_steps(ledger._steps, asked):
         remedy = "; if that is a refusal, list its status in refused=" if is_most else ""
-        yield Observation(_STALLED_LEDGER if is_most else _INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}")
+        yield Observation(STALLED_LEDGER if is_most else INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}")
 
 
 def not_checked(name: str, ledger: LedgerHistory, audit: EntryAudit | None) -> Iterator[str]:
@@ -110,11 +110,11 @@ def not_checked(name: str, ledger: LedgerHistory, audit: EntryAudit | None) -> I
         yield f"contents and edits of the entries in {name}: {why}"
     if audit is None:
         return
-    if how.has_values and not ledger.follows and not audit.values.matched[_SAW]:
+    if how.has_values and not ledger.follows and not audit.values.matched[SAW]:
         yield f"stale reads of {name}: no read of a user showed a value that was written"
     if count := audit.values.with_unknown_start:
         yield f"wrong contents of {entries(count)} in {name} whose first value is not known"
-    if how.lookup and (count := audit.unmatched[_DELETE]):
+    if how.lookup and (count := audit.unmatched[DELETE]):
         yield f"whether the lookup of {name} ever found {entries(count, 'deleted ')} that this test did not write"
     if (count := audit.values.unseen_edits) and not (ledger.follows or audit.findings[LOST_EDITS]):
         yield f"{plural(count, 'edit')} of {name} that no read showed before another edit or a deletion"
@@ -135,8 +135,8 @@ def _example(one: Finding, writes: Writes, asked: Asked) -> dict[str, Any]:
         "id": None if one.entry.row is None else writes.ids[one.entry.row],
         "outcome": OUTCOME_NAMES[one.step.outcome],
         "attempts": 1,
-        "sent_s": _seconds(one.step.call_ns, asked),
-        "fault": _relative_to_fault(one.step.call_ns, asked),
+        "sent_s": seconds(one.step.call_ns, asked),
+        "fault": relative_to_fault(one.step.call_ns, asked),
         "request": one.step.request,
         "sentence": _sentence(one, asked),
     }
@@ -145,7 +145,7 @@ def _example(one: Finding, writes: Writes, asked: Asked) -> dict[str, Any]:
 def _sentence(one: Finding, asked: Asked) -> str:
     step, key = one.step, redact(one.entry.key)
     subject = key if one.field == WHOLE else f"{redact(one.field)} of {key}"
-    if step.kind == _DELETE:
+    if step.kind == DELETE:
         did = f"the deletion of {key}"
     elif not one.written:
         did = f"{'the write' if step.kind == WRITE else 'a change'} of {key}"
@@ -153,13 +153,11 @@ def _sentence(one: Finding, asked: Asked) -> str:
         did = f"{'writing' if step.kind == WRITE else 'changing'} {subject} "
         did += f"{'as' if step.kind == WRITE else 'to'} {label_of(one.written)}"
     sent = ", ".join(
-        filter(None, [f"sent at {_seconds(step.call_ns, asked):.3f} s", _relative_to_fault(step.call_ns, asked)])
+        filter(None, [f"sent at {seconds(step.call_ns, asked):.3f} s", relative_to_fault(step.call_ns, asked)])
     )
     read = one.read.request or "a user's read"
-    if one.read.kind == _SAW and one.read.call_ns:
-        read += f" at {_seconds(one.read.call_ns, asked):.3f} s"
-    showed = (
-        f"had {label_of(one.seen)}" if one.seen else "had the entry" if step.kind == _DELETE else "lacked the entry"
-    )
+    if one.read.kind == SAW and one.read.call_ns:
+        read += f" at {seconds(one.read.call_ns, asked):.3f} s"
+    showed = f"had {label_of(one.seen)}" if one.seen else "had the entry" if step.kind == DELETE else "lacked the entry"
     link = "and" if one.kind == REFUSED_EDITS else "but"
     return f"{did}, {sent}, was {OUTCOME_NAMES[step.outcome]}, {link} {read} {showed}"

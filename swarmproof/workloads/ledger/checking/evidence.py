@@ -8,8 +8,8 @@ import numpy as np
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
-from swarmproof.records.histories.ledgers import _SAW
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Writes, _Step
+from swarmproof.records.histories.ledgers import SAW
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
 
 #: For each kind of violation. Beyond `MAX_MARKS`, a mark stands for all writes in a short period.
 MAX_REFS: Final = 1000
@@ -21,20 +21,20 @@ RECENT_NS: Final = 2_000_000_000
 OUTCOME_NAMES: Final = {ACKNOWLEDGED: "acknowledged", INDETERMINATE: "indeterminate", REFUSED: "refused"}
 
 
-def at_risk(writes: Writes, asked: Asked, steps: Sequence[_Step] = ()) -> list[dict[str, Any]]:
+def at_risk(writes: Writes, asked: Asked, steps: Sequence[Step] = ()) -> list[dict[str, Any]]:
     """For each fault, the writes that were acknowledged just before it, in flight, or sent while it lasted."""
     if not asked.faults:
         return []
     call, end = np.asarray(writes.call_ns), writes.ends()
     acknowledged = end[np.asarray(writes.outcomes) == ACKNOWLEDGED]
-    if edits := [(one.call_ns, one.return_ns, one.outcome) for one in steps if one.kind != _SAW]:
+    if edits := [(one.call_ns, one.return_ns, one.outcome) for one in steps if one.kind != SAW]:
         sent, done, outcomes = np.array(edits).T  # the end of an indeterminate edit is not recorded
         call, end = np.append(call, sent), np.append(end, np.where(outcomes == INDETERMINATE, sent, done))
         acknowledged = np.append(acknowledged, done[outcomes == ACKNOWLEDGED])
     return [
         {
             "fault": fault.title,
-            "at_s": _seconds(fault.effect_ns, asked),
+            "at_s": seconds(fault.effect_ns, asked),
             "acknowledged_before": _between(acknowledged, fault.requested_ns - RECENT_NS, fault.requested_ns - 1),
             "in_flight": int(np.count_nonzero((call <= fault.effect_ns) & (end >= fault.requested_ns))),
             "sent_during": _between(call, fault.effect_ns + 1, fault.healed_ns or LARGEST),
@@ -51,18 +51,18 @@ def violations(writes: Writes, copies: Ints, by_kind: Mapping[str, Ints], asked:
         rows = unordered[np.argsort(call[unordered], kind="stable")]
         evidence[f"{kind}_refs"] = [writes.refs[row] for row in rows[:MAX_REFS]]
         evidence["examples"] += [_example(writes, row, kind, int(copies[row]), asked) for row in rows[:MAX_EXAMPLES]]
-        evidence["marks"] += _marks(kind, call[rows], [writes.refs[row] for row in rows.tolist()], asked)
+        evidence["marks"] += marks(kind, call[rows], [writes.refs[row] for row in rows.tolist()], asked)
     return evidence
 
 
-def _marks(kind: str, call: Ints, refs: Sequence[str], asked: Asked) -> list[dict[str, Any]]:
+def marks(kind: str, call: Ints, refs: Sequence[str], asked: Asked) -> list[dict[str, Any]]:
     """`call` is ascending."""
     periods = np.arange(len(call))
     if len(call) > MAX_MARKS:
         periods = (call - call[0]) // (np.ptp(call) // MAX_MARKS + 1)
     _, firsts, counts = np.unique(periods, return_index=True, return_counts=True)
     return [
-        {"kind": kind, "at_s": _seconds(int(call[first]), asked), "ref": refs[first], "count": count}
+        {"kind": kind, "at_s": seconds(int(call[first]), asked), "ref": refs[first], "count": count}
         for first, count in zip(firsts.tolist(), counts.tolist(), strict=True)
     ]
 
@@ -75,13 +75,13 @@ def _example(writes: Writes, row: int, kind: str, copies: int, asked: Asked) -> 
         "outcome": OUTCOME_NAMES[writes.outcomes[row]],
         "attempts": writes.attempts.get(writes.refs[row], 1),
         "copies": copies,
-        "sent_s": _seconds(writes.call_ns[row], asked),
-        "fault": _relative_to_fault(writes.call_ns[row], asked),
+        "sent_s": seconds(writes.call_ns[row], asked),
+        "fault": relative_to_fault(writes.call_ns[row], asked),
         "request": writes.requests[row] or "",
     }
 
 
-def _relative_to_fault(at_ns: int, asked: Asked) -> str:
+def relative_to_fault(at_ns: int, asked: Asked) -> str:
     options = []
     for fault in asked.faults:
         before_s, after_s = (fault.effect_ns - at_ns) / 1e9, (at_ns - (fault.healed_ns or LARGEST)) / 1e9
@@ -98,5 +98,5 @@ def _between(times: Ints, first_ns: int, last_ns: int) -> int:
     return int(np.count_nonzero((times >= first_ns) & (times <= last_ns)))
 
 
-def _seconds(at_ns: int, asked: Asked) -> float:
+def seconds(at_ns: int, asked: Asked) -> float:
     return round((at_ns - (asked.start_ns or 0)) / 1e9, 3)

@@ -7,7 +7,7 @@ import numpy as np
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, Reading
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, Reading
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
 from swarmproof.workloads.ledger.checking.entry_evidence import entries
 from swarmproof.workloads.ledger.checking.tally import Tally
@@ -28,8 +28,8 @@ class Excuses(NamedTuple):
         """Each untracked deletion excuses one, those furthest from a fault first."""
         rows = np.flatnonzero(counted.lost)
         # A list that never showed a key cannot show that it was deleted.
-        is_unproved = self.edits and self.edits.unmatched[_DELETE] and not self.how.lookup
-        count, what = self._untracked(_DELETE) if len(rows) or is_unproved else (0, "")
+        is_unproved = self.edits and self.edits.unmatched[DELETE] and not self.how.lookup
+        count, what = self._untracked(DELETE) if len(rows) or is_unproved else (0, "")
         if not (count and len(rows)):
             return what if count else ""
         call = np.asarray(self.ledger.writes.call_ns)[rows]
@@ -43,8 +43,8 @@ class Excuses(NamedTuple):
             return ""
         kinds = LOST_EDITS, WRONG_CONTENTS, STALE_READS
         keys = {one.entry.key for kind in kinds for one in self.edits.findings[kind]}
-        is_in_doubt = keys or self.edits.gap or self.edits.unmatched[_CHANGE]
-        count, what = self._untracked(_CHANGE) if is_in_doubt else (0, "")
+        is_in_doubt = keys or self.edits.gap or self.edits.unmatched[CHANGE]
+        count, what = self._untracked(CHANGE) if is_in_doubt else (0, "")
         if not count or count < len(keys):
             return ""
         for kind in kinds:

@@ -10,7 +10,7 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.histories.ledgers import _DECLINED, _INDETERMINATE_WRITES, _STALLED_LEDGER, STOPPED
+from swarmproof.records.histories.ledgers import DECLINED, INDETERMINATE_WRITES, STALLED_LEDGER, STOPPED
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.history import INDETERMINATE, Writes
 
@@ -39,7 +39,7 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     for row in np.flatnonzero(is_indeterminate).tolist():
         cause = writes.causes.get(writes.refs[row])
         ended[row] = cause != STOPPED and writes.refs[row] in writes.waited_until_ns
-        declined[row] = cause == _DECLINED
+        declined[row] = cause == DECLINED
     outside = outside_faults(writes, asked)
     # A write that was found, or that the script saw declined, has had a definite result.
     decided = ~is_indeterminate | is_found | declined
@@ -51,10 +51,10 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     else:
         if len(rows := np.flatnonzero(ended & outside).tolist()):
             text = f"no fault explains {plural(len(rows), 'indeterminate write')} of {grouped(total)}"
-            yield Observation(_INDETERMINATE_WRITES, name, f"{name}: {text}{_example(writes, rows[0])}")
+            yield Observation(INDETERMINATE_WRITES, name, f"{name}: {text}{_example(writes, rows[0])}")
         return
     remedy = "if that is a refusal, list its status in refused= or call ref.refuse()"
-    yield Observation(_STALLED_LEDGER, name, f"{name}: {text}{_example(writes, rows[0])}; {remedy}")
+    yield Observation(STALLED_LEDGER, name, f"{name}: {text}{_example(writes, rows[0])}; {remedy}")
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:

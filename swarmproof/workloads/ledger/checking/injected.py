@@ -11,13 +11,13 @@ import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import _SAW
-from swarmproof.records.run.faults import _InjectedStatus
+from swarmproof.records.histories.ledgers import SAW
+from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.workloads.ledger.checking.tally import Tally
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Writes, _Step
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
 
 
-def excuse_writes(writes: Writes, counted: Tally, refused: Sequence[int], injected: Sequence[_InjectedStatus]) -> str:
+def excuse_writes(writes: Writes, counted: Tally, refused: Sequence[int], injected: Sequence[InjectedStatus]) -> str:
     """Remove the findings that are in doubt, and return why. `refused` has the statuses that the ledger lists so."""
     if not injected:
         return ""
@@ -35,11 +35,11 @@ def excuse_writes(writes: Writes, counted: Tally, refused: Sequence[int], inject
     return f"{plural(len(doubts), 'write')} cannot be judged: {next(iter(doubts.values()))}" if doubts else ""
 
 
-def reopen_steps(steps: list[_Step], injected: Sequence[_InjectedStatus]) -> str:
+def reopen_steps(steps: list[Step], injected: Sequence[InjectedStatus]) -> str:
     """Make the changes and deletions indeterminate whose outcome rests on an injected status, and return why."""
     doubts = []
     for place, step in enumerate(steps if injected else ()):
-        for one in _seen_by(step.request, step.call_ns, step.return_ns, injected) if step.kind != _SAW else ():
+        for one in _seen_by(step.request, step.call_ns, step.return_ns, injected) if step.kind != SAW else ():
             is_acknowledged = step.outcome == ACKNOWLEDGED and _ended_with(step.request, one.status)
             if is_acknowledged or (step.outcome == REFUSED and one.replaced):
                 steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
@@ -48,7 +48,7 @@ def reopen_steps(steps: list[_Step], injected: Sequence[_InjectedStatus]) -> str
     return f"{plural(len(doubts), 'edit')} cannot be judged: {doubts[0]}" if doubts else ""
 
 
-def _seen_by(request: str, call_ns: int, end_ns: int, injected: Sequence[_InjectedStatus]) -> list[_InjectedStatus]:
+def _seen_by(request: str, call_ns: int, end_ns: int, injected: Sequence[InjectedStatus]) -> list[InjectedStatus]:
     overlapping = (one for one in injected if one.overlaps(call_ns, end_ns))
     return [one for one in overlapping if re.search(rf"(?:->|,) {one.status}\b", request)]
 
@@ -58,7 +58,7 @@ def _ended_with(request: str, status: int) -> bool:
     return re.search(rf"(?:->|,) {status}(?:;|$)", request) is not None
 
 
-def _why(injected: _InjectedStatus, outcome: int) -> str:
+def _why(injected: InjectedStatus, outcome: int) -> str:
     if outcome == REFUSED:
         return (
             f"status {injected.status} counts as a refusal, but a fault put it in place of real replies; take it out "

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.records.histories.ledgers import _LateRead
+from swarmproof.records.histories.ledgers import LateRead
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.readers.read_series import _SKIPPED_PER_PAGE
+from swarmproof.workloads.ledger.readers.read_series import SKIPPED_PER_PAGE
 from swarmproof.workloads.ledger.readers.read_writes import Write
 
 if TYPE_CHECKING:
@@ -35,16 +35,16 @@ class Lateness:
             return
         due = (write for write in missing if write.status == OK and write.at_ns + self._allowed_ns < at_ns)
         overdue = list(islice(due, _MAX_WRITES_PER_READ))
-        if len(overdue) > _SKIPPED_PER_PAGE * (pages - 1):
+        if len(overdue) > SKIPPED_PER_PAGE * (pages - 1):
             if len(self._reads) == _MAX_READS:
                 del self._reads[::2]
             self._reads.append((at_ns, overdue))
 
-    def findings(self, has_arrived: Callable[[Write], bool]) -> Sequence[_LateRead]:
+    def findings(self, has_arrived: Callable[[Write], bool]) -> Sequence[LateRead]:
         """Describe each read that lacked writes which arrived later. Those that never did are lost, not late."""
         found = []
         for at_ns, overdue in self._reads:
             if late := list(filter(has_arrived, overdue)):
                 oldest = min(late, key=lambda write: write.at_ns)
-                found.append(_LateRead(at_ns - self._allowed_ns, at_ns, len(late), oldest.ref, oldest.at_ns))
+                found.append(LateRead(at_ns - self._allowed_ns, at_ns, len(late), oldest.ref, oldest.at_ns))
         return found

@@ -6,7 +6,7 @@ Such a call may have gone to another account, queue or database than the one tha
 import numpy as np
 
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import _SAW
+from swarmproof.records.histories.ledgers import SAW
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
 from swarmproof.workloads.ledger.checking.tally import Tally
@@ -29,7 +29,7 @@ def excuse_missing_setup(writes: Writes, counted: Tally, edits: EntryAudit | Non
         step, read = finding.step, finding.read
         if finding.kind == REFUSED_EDITS:
             return False
-        if read.kind == _SAW and since_ns is not None and read.return_ns >= since_ns:
+        if read.kind == SAW and since_ns is not None and read.return_ns >= since_ns:
             return True
         return is_misplaced(finding.entry.row) or lacked_setup(step.key, step.call_ns, step.return_ns)
 

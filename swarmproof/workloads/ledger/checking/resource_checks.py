@@ -7,11 +7,11 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.judge.checker import Asked
-from swarmproof.judge.gaps import _undecided
+from swarmproof.judge.gaps import without_verdict
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import digest_of, fields_of
-from swarmproof.records.histories.ledgers import _CHANGE
+from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
 from swarmproof.workloads.ledger.checking.resource_coverage import BlindDeletions, blind_deletions
@@ -152,7 +152,7 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: 
         return replace(check, reason=f"{check.reason}, except {plural(left_out, 'object')} not checked")
     else:
         return check
-    check = _undecided(check)
+    check = without_verdict(check)
     del check.evidence["incomplete_records"]
     return replace(check, reason=f"{name}: {why}", observations=())
 
@@ -169,7 +169,7 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
             unanswered.update(pairs * (writes.ids[row] is None))
     if facts.omissions or facts.excuses or facts.released:  # they may have created or copied objects
         return check
-    edits = (step.values for step in ledger._steps if step.kind == _CHANGE)
+    edits = (step.values for step in ledger._steps if step.kind == CHANGE)
     sent -= (
         {(field, digest_of(token)) for values in edits for field, token in fields_of(values)}
         if facts.foreign_edits

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.records.histories.entry_values import values_of
-from swarmproof.records.histories.ledgers import _DELETE, _SAW
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED, LedgerHistory, _Step
+from swarmproof.records.histories.ledgers import DELETE, SAW
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED, LedgerHistory, Step
 
 _ABSENT: Final = values_of(None)
 
@@ -29,7 +29,7 @@ def blind_deletions(ledger: LedgerHistory, asked: Asked) -> BlindDeletions:
     assert facts is not None
     if facts.proof.get("delete_needs_object"):
         return found
-    steps: dict[str, list[_Step]] = defaultdict(list)
+    steps: dict[str, list[Step]] = defaultdict(list)
     for step in sorted(ledger._steps, key=lambda one: one.call_ns):
         if step.outcome != REFUSED:
             steps[step.key].append(step)
@@ -40,19 +40,19 @@ def blind_deletions(ledger: LedgerHistory, asked: Asked) -> BlindDeletions:
         # Ids may be reused, so the latest create takes its steps first.
         first = bisect_left(steps[key], writes.return_ns[row], key=lambda one: one.call_ns)
         own, steps[key][first:] = steps[key][first:], []
-        at = next((at for at, one in enumerate(own) if one.kind == _DELETE and one.outcome == ACKNOWLEDGED), None)
+        at = next((at for at, one in enumerate(own) if one.kind == DELETE and one.outcome == ACKNOWLEDGED), None)
         if at is None or _was_just_read(own[:at], own[at], asked):
             continue
         found.unread.append(key)
-        first_ns = min(one.call_ns for one in own if one.kind == _DELETE)
-        reads = [one for one in own if one.kind == _SAW and one.return_ns < first_ns]
+        first_ns = min(one.call_ns for one in own if one.kind == DELETE)
+        reads = [one for one in own if one.kind == SAW and one.return_ns < first_ns]
         if reads and reads[-1].values == _ABSENT and reads[-1].call_ns - within_ns > writes.return_ns[row]:
             found.missing.append(key)
     return found
 
 
-def _was_just_read(earlier: Sequence[_Step], deletion: _Step, asked: Asked) -> bool:
-    if not earlier or earlier[-1].kind != _SAW or earlier[-1].values == _ABSENT:
+def _was_just_read(earlier: Sequence[Step], deletion: Step, asked: Asked) -> bool:
+    if not earlier or earlier[-1].kind != SAW or earlier[-1].values == _ABSENT:
         return False
     return not any(
         one.requested_ns <= deletion.return_ns and earlier[-1].call_ns <= (one.healed_ns or LARGEST)

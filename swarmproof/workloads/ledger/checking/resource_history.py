@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import Values, fields_of, values_of
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
-from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, _digests
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
+from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, digests
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.history import LedgerHistory
@@ -54,7 +54,7 @@ class ResourceFacts:
     #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
     left_behind: list[str] = field(default_factory=list)
     #: The steps on its objects before any were left out. Their requests were all inside a block.
-    all_steps: list[_Step] = field(default_factory=list)
+    all_steps: list[Step] = field(default_factory=list)
 
 
 def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
@@ -88,12 +88,12 @@ class _Narrowing:
         for row, key in enumerate(ledger.writes.ids):
             if key is not None:
                 self._rows[key].append(row)
-        self._steps: dict[str, list[_Step]] = defaultdict(list)
+        self._steps: dict[str, list[Step]] = defaultdict(list)
         for step in sorted(ledger._steps, key=lambda one: one.call_ns):
             if step.key in self._rows:
                 self._steps[step.key].append(step)
                 facts.all_steps.append(step)
-            elif step.kind != _SAW:
+            elif step.kind != SAW:
                 facts.foreign_edits += 1
                 self._note_stranger(step.key, step.request.partition(" ->")[0])
         self._fields = set(facts.proof.get("fields", ()))
@@ -159,30 +159,30 @@ class _Narrowing:
         """Return whether the final read shows the object as its acknowledged requests left it."""
         read = self._ledger.read
         assert read is not None
-        steps = [one for one in self._steps.get(key, ()) if one.kind != _SAW]
+        steps = [one for one in self._steps.get(key, ()) if one.kind != SAW]
         return self._agrees(key, steps, read._values.get(key), exists=bool(read.counts[key]))
 
-    def _agrees(self, key: str, steps: Sequence[_Step], shown: Values | None, *, exists: bool) -> bool:
+    def _agrees(self, key: str, steps: Sequence[Step], shown: Values | None, *, exists: bool) -> bool:
         """Return whether a read shows what the create and these edits have certainly left."""
         rows = self._rows[key]
         if len(rows) > 1 or any(one.outcome == INDETERMINATE for one in steps):
             return False
         done = [one for one in steps if one.outcome == ACKNOWLEDGED]
-        if any(one.kind == _DELETE for one in done):
+        if any(one.kind == DELETE for one in done):
             return not exists
         sent = (self._writes._values.get(rows[0]), *(one.values for one in done))
-        last = {name: digest for values in sent for name, digest in _digests(self._kept(key, values)).items()}
-        return exists and last.items() <= _digests(shown).items()
+        last = {name: digest for values in sent for name, digest in digests(self._kept(key, values)).items()}
+        return exists and last.items() <= digests(shown).items()
 
     def _was_misread(self, key: str, until_ns: int) -> bool:
         """Return whether the last read before this time contradicts edits that had all been acknowledged by then."""
         rows, steps = self._rows[key], [one for one in self._steps.get(key, ()) if one.call_ns < until_ns]
-        if not steps or (read := steps[-1]).kind != _SAW or read.return_ns >= until_ns or len(rows) > 1:
+        if not steps or (read := steps[-1]).kind != SAW or read.return_ns >= until_ns or len(rows) > 1:
             return False
-        edits = [one for one in steps if one.kind != _SAW and one.outcome != REFUSED]
+        edits = [one for one in steps if one.kind != SAW and one.outcome != REFUSED]
         done_ns = max([self._writes.return_ns[rows[0]], *(one.return_ns for one in edits)])
         is_excused = key in self._unseen or key in self._undeleted or rows[0] in self._optional
-        if is_excused or self._has_overlap(rows, edits) or any(one.kind == _DELETE for one in edits):
+        if is_excused or self._has_overlap(rows, edits) or any(one.kind == DELETE for one in edits):
             return False
         if done_ns >= read.call_ns - (self._ledger.within_s or 0) * 1e9:
             return False
@@ -190,7 +190,7 @@ class _Narrowing:
         return is_absent if ignored else not self._agrees(key, edits, read.values, exists=not is_absent)
 
     def _may_be_deleted(self, key: str) -> bool:
-        return any(one.kind == _DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
+        return any(one.kind == DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
 
     def _leave_fields(self, key: str, why: str, fields: Iterable[str] | None = None) -> None:
         """Without `fields`, only the existence of an object that nobody deleted is left to check."""
@@ -238,13 +238,13 @@ class _Narrowing:
             steps = self._steps.get(key, [])
             if self._is_left_behind(key, rows, steps):
                 self._facts.left_behind.append(key)
-                is_done = any(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
+                is_done = any(one.kind == DELETE and one.outcome == ACKNOWLEDGED for one in steps)
                 if is_done and key in self._facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
                     self._facts.suspects[key] = notes.QUERY
             if len(rows) > 1:
                 self._check_same_id(key, rows, steps)
             if moving and any(
-                name in moving for one in steps if one.kind == _CHANGE for name, _ in fields_of(one.values)
+                name in moving for one in steps if one.kind == CHANGE for name, _ in fields_of(one.values)
             ):
                 self._release(key, _MOVED)
             elif self._has_overlap(rows, steps):
@@ -260,7 +260,7 @@ class _Narrowing:
         ledger._steps = [one for key in self._steps for one in self._narrowed(key, hides_reads=hides_reads)]
         for row in self._optional:  # a deletion that may have happened, and that no request describes
             at_ns = writes.call_ns[row]
-            ledger._steps.append(_Step(_DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
+            ledger._steps.append(Step(DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
         if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
             names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
             ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
@@ -272,10 +272,10 @@ class _Narrowing:
             self._facts.unidentified.append(key)
         self._leave_fields(key, "another object may have got the id")
 
-    def _is_left_behind(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
+    def _is_left_behind(self, key: str, rows: Sequence[int], steps: Sequence[Step]) -> bool:
         """Only the deletions since the latest create concern the object that has the id now."""
         created_ns, read = max(self._writes.call_ns[row] for row in rows), self._ledger.read
-        outcomes = {one.outcome for one in steps if one.kind == _DELETE and one.call_ns > created_ns}
+        outcomes = {one.outcome for one in steps if one.kind == DELETE and one.call_ns > created_ns}
         if not outcomes or read is None:
             return bool(outcomes) and ACKNOWLEDGED not in outcomes
         return read.counts[key] > 0 and self._identity(key, rows, steps, reuses_ids=True) is Identity.SAME
@@ -284,17 +284,17 @@ class _Narrowing:
         names = self._fields.difference(self._unread.get(key, ()), ignored)
         return "\t".join(f"{name}\t{token}" for name, token in fields_of(values) if name in names)
 
-    def _narrowed(self, key: str, *, hides_reads: bool) -> Iterable[_Step]:
+    def _narrowed(self, key: str, *, hides_reads: bool) -> Iterable[Step]:
         """`hides_reads`: after a deletion, a read may show another object or a tombstone."""
         steps = self._steps[key]
-        deleted_ns = min((one.call_ns for one in steps if one.kind == _DELETE), default=LARGEST)
+        deleted_ns = min((one.call_ns for one in steps if one.kind == DELETE), default=LARGEST)
         is_proved = "delete" in self._facts.proof.get("operations", ())
         for step in steps:
-            if step.kind == _DELETE:
+            if step.kind == DELETE:
                 self._facts.unproved_deletions += step.outcome == ACKNOWLEDGED and not is_proved
                 is_open = step.outcome == ACKNOWLEDGED and (key in self._undeleted or not is_proved)
                 yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, request="") if is_open else step
-            elif step.kind == _CHANGE:
+            elif step.kind == CHANGE:
                 if step.outcome == ACKNOWLEDGED:
                     self._facts.unproved_edits.update(
                         name for name, _ in fields_of(step.values) if name in self._ignored
@@ -308,11 +308,11 @@ class _Narrowing:
             ):
                 yield step if step.values == _ABSENT else step._replace(values=self._kept(key, step.values))
 
-    def _has_overlap(self, rows: Sequence[int], steps: Sequence[_Step]) -> bool:
+    def _has_overlap(self, rows: Sequence[int], steps: Sequence[Step]) -> bool:
         """Return whether a change overlapped another edit, or the create of an object that got the same id."""
         writes = self._writes
         spans = [
-            (one.call_ns, one.return_ns, one.kind) for one in steps if one.kind != _SAW and one.outcome == ACKNOWLEDGED
+            (one.call_ns, one.return_ns, one.kind) for one in steps if one.kind != SAW and one.outcome == ACKNOWLEDGED
         ]
         if len(rows) > 1:
             spans += [
@@ -320,17 +320,17 @@ class _Narrowing:
             ]
         any_until = change_until = 0
         for call_ns, return_ns, kind in sorted(spans):
-            if call_ns < (any_until if kind == _CHANGE else change_until):
+            if call_ns < (any_until if kind == CHANGE else change_until):
                 return True
             any_until = max(any_until, return_ns)
-            change_until = max(change_until, return_ns if kind == _CHANGE else 0)
+            change_until = max(change_until, return_ns if kind == CHANGE else 0)
         return False
 
-    def _check_same_id(self, key: str, rows: Sequence[int], steps: Sequence[_Step]) -> None:
+    def _check_same_id(self, key: str, rows: Sequence[int], steps: Sequence[Step]) -> None:
         """A 201 with the id of another object shows its loss. Any other success may be an upsert."""
         writes = self._writes
         done = sorted((row for row in rows if writes.outcomes[row] == ACKNOWLEDGED), key=writes.return_ns.__getitem__)
-        deletions = [one.call_ns for one in steps if one.kind == _DELETE and one.outcome != REFUSED]
+        deletions = [one.call_ns for one in steps if one.kind == DELETE and one.outcome != REFUSED]
         for first, second in pairwise(done):
             if any(writes.call_ns[first] < at_ns < writes.return_ns[second] for at_ns in deletions):
                 continue
@@ -341,12 +341,12 @@ class _Narrowing:
                     f"two creates returned {key}; if a create is an upsert, send new names, as from text()"
                 )
 
-    def _identity(self, key: str, rows: Sequence[int], steps: Sequence[_Step], *, reuses_ids: bool) -> Identity:
+    def _identity(self, key: str, rows: Sequence[int], steps: Sequence[Step], *, reuses_ids: bool) -> Identity:
         """Only an object that the final read shows at a deleted path can be another one."""
         read, writes = self._ledger.read, self._writes
-        deletions = sum(one.kind == _DELETE and one.outcome == ACKNOWLEDGED for one in steps)
+        deletions = sum(one.kind == DELETE and one.outcome == ACKNOWLEDGED for one in steps)
         if read is None or not read.counts[key] or deletions < len(rows):
             return Identity.SAME
         sent = [self._kept(key, writes._values.get(row), self._ignored_by_create) for row in rows]
-        sent += [self._kept(key, one.values) for one in steps if one.kind == _CHANGE]
+        sent += [self._kept(key, one.values) for one in steps if one.kind == CHANGE]
         return self._identities.of(self._kept(key, read._values.get(key)), sent, reuses_ids=reuses_ids)

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, label_of, tokens_of
-from swarmproof.records.histories.ledgers import _CHANGE
+from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.workloads.ledger.history import REFUSED
 from swarmproof.workloads.resources.documents import is_token
 
@@ -23,7 +23,7 @@ class Identity(Enum):
     UNCLEAR = auto()
 
 
-def _digests(values: Values | None) -> dict[str, str]:
+def digests(values: Values | None) -> dict[str, str]:
     return {name: digest_of(token) for name, token in fields_of(values)}
 
 
@@ -36,8 +36,8 @@ class Identities:
 
     def of(self, shown: Values, sent: Iterable[Values], *, reuses_ids: bool) -> Identity:
         """`sent`: the values of all creates and edits at this path, including those that were refused."""
-        final = _digests(shown)
-        written = {pair for values in sent for pair in _digests(values).items()}
+        final = digests(shown)
+        written = {pair for values in sent for pair in digests(values).items()}
         if any((name, final[name]) in written and self._is_unique(token) for name, token in fields_of(shown)):
             return Identity.SAME
         names = {name for name, _ in written}
@@ -48,7 +48,7 @@ class Identities:
 
     def claim_create(self, shown: Values) -> bool:
         """Assign an unacknowledged create to a successor. Return False if other objects have taken all that fit."""
-        free = {at: len(compared) for at, compared in self._creates_of(_digests(shown)) if at not in self._claimed}
+        free = {at: len(compared) for at, compared in self._creates_of(digests(shown)) if at not in self._claimed}
         if free:
             self._claimed.add(max(free, key=free.__getitem__))
         return bool(free)
@@ -68,7 +68,7 @@ class Identities:
     def _paths_by_digest(self) -> Counter[str]:
         writes = self._ledger.writes
         sent = [(writes.ids[row], values) for row, values in writes._values.items()]
-        sent += [(step.key, step.values or "") for step in self._ledger._steps if step.kind == _CHANGE]
+        sent += [(step.key, step.values or "") for step in self._ledger._steps if step.kind == CHANGE]
         pairs = {(path, digest_of(token)) for path, values in sent for token in tokens_of(values)}
         return Counter(digest for _, digest in pairs)
 
@@ -76,4 +76,4 @@ class Identities:
     def _unacknowledged(self) -> list[dict[str, str]]:
         writes = self._ledger.writes
         rows = (row for row, path in enumerate(writes.ids) if path is None and writes.outcomes[row] != REFUSED)
-        return [_digests(writes._values.get(row)) for row in rows]
+        return [digests(writes._values.get(row)) for row in rows]

@@ -8,17 +8,17 @@ from math import inf
 from typing import Final, NamedTuple
 
 from swarmproof.judge.data.lost_writes import lost_writes
-from swarmproof.judge.data.stale_reads import _overwritten_reads
+from swarmproof.judge.data.stale_reads import overwritten_reads
 from swarmproof.judge.data.unwritten_values import unwritten_values
 from swarmproof.judge.findings import ABORTED
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.history import STATUS_FAIL, read_history
 from swarmproof.judge.order.lineage import trace
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, tokens_of
-from swarmproof.records.histories.ledgers import _CHANGE, _SAW, READ, WRITE
+from swarmproof.records.histories.ledgers import CHANGE, READ, SAW, WRITE
 from swarmproof.records.histories.operations import FAIL, INFO, OK, Operation
 from swarmproof.workloads.ledger.checking.entries import Entry
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, _Step
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step
 
 LOST_EDITS: Final = "lost_edits"
 WRONG_CONTENTS: Final = "wrong_contents"
@@ -33,7 +33,7 @@ _BATCH: Final = 50_000
 #: No name and no token has a tab.
 _NO_TOKEN: Final = "\t"
 
-_Use = tuple[_Step, str]
+_Use = tuple[Step, str]
 
 
 class Finding(NamedTuple):
@@ -41,8 +41,8 @@ class Finding(NamedTuple):
 
     kind: str
     entry: Entry
-    step: _Step
-    read: _Step
+    step: Step
+    read: Step
     field: str = ""
     written: str = ""
     seen: str = ""
@@ -63,18 +63,18 @@ def _has(values: Values | None, name: str, digest: str) -> bool:
     return name in parts and parts[parts.index(name) + 1].startswith(digest)
 
 
-def _is_current(edit: _Step, entry: Entry, name: str, digest: str, read_ns: tuple[int, int]) -> bool:
+def _is_current(edit: Step, entry: Entry, name: str, digest: str, read_ns: tuple[int, int]) -> bool:
     """Return whether a read in this interval may show an edit: it had begun, and nothing had certainly replaced it."""
     began_ns, ended_ns = read_ns
     if edit.outcome == REFUSED or edit.call_ns > ended_ns:
         return False
     # It had taken effect when it ended, or when a read showed its value. A write precedes every change.
-    done_ns = edit.return_ns if edit.kind == _CHANGE else -LARGEST
+    done_ns = edit.return_ns if edit.kind == CHANGE else -LARGEST
     for step in entry.steps:
-        if step.kind == _SAW:
+        if step.kind == SAW:
             if step.return_ns < done_ns and digest in (step.values or ""):
                 done_ns = step.return_ns
-        elif step.kind == _CHANGE and step.outcome == ACKNOWLEDGED:
+        elif step.kind == CHANGE and step.outcome == ACKNOWLEDGED:
             is_between = done_ns < step.call_ns and step.return_ns < began_ns
             if is_between and _has(step.values, name, ""):
                 return False
@@ -86,9 +86,9 @@ class ValueCheck:
 
     def __init__(self, read_ns: int, within_ns: int) -> None:
         self._within_ns = within_ns
-        self._final = _Step(READ, "", None, read_ns, LARGEST - 1, ACKNOWLEDGED, "the final read")
+        self._final = Step(READ, "", None, read_ns, LARGEST - 1, ACKNOWLEDGED, "the final read")
         #: The fields of which a final read, or a user's read, showed a value that had been written.
-        self.matched: dict[str, set[str]] = {READ: set(), _SAW: set()}
+        self.matched: dict[str, set[str]] = {READ: set(), SAW: set()}
         #: How many entries were compared with the final read, and how many had a field with an unknown first value.
         self.compared = self.with_unknown_start = 0
         #: The numbers of acknowledged changes whose value some read has shown, and of the others.
@@ -106,7 +106,7 @@ class ValueCheck:
             for name, token in fields_of(step.values):
                 if name in doubtful:
                     keys.setdefault(name, _Key(entry, name, [], [])).edits.append((step, token))
-        reads = [step for step in entry.steps if step.kind == _SAW] if with_reads else []
+        reads = [step for step in entry.steps if step.kind == SAW] if with_reads else []
         if final is not None:
             reads.append(self._final._replace(key=entry.key, values=final))
         for step in reads:
@@ -128,12 +128,12 @@ class ValueCheck:
         """A read shows an edit only if it ended after the edit began."""
         shown_until = dict.fromkeys(tokens_of(final), inf)
         for step in entry.steps if entry.has_reads else ():
-            if step.kind == _SAW:
+            if step.kind == SAW:
                 for token in tokens_of(step.values):
                     if step.return_ns > shown_until.get(token, -1):
                         shown_until[token] = step.return_ns
         for step in entry.steps:
-            if step.kind == _CHANGE and step.outcome == ACKNOWLEDGED:
+            if step.kind == CHANGE and step.outcome == ACKNOWLEDGED:
                 for token in tokens_of(step.values):
                     if shown_until.get(token, -1) >= step.call_ns:
                         self.seen_edits += 1
@@ -162,7 +162,7 @@ class ValueCheck:
         changes, seen, is_early = 0, 0, False
         for step in steps:
             kind, values = step.kind, step.values
-            if kind == _SAW:
+            if kind == SAW:
                 if with_reads and values is not None:
                     is_early |= step.return_ns < written_ns
                     is_sequential &= self._compare(entry, state, step, values, doubtful)
@@ -173,7 +173,7 @@ class ValueCheck:
             if outcome != ACKNOWLEDGED or call_ns <= ended_ns:
                 is_sequential = False
             ended_ns = step.return_ns
-            if kind == _CHANGE:
+            if kind == CHANGE:
                 changes += 1
                 if call_ns <= written_ns:
                     is_early = True
@@ -201,12 +201,12 @@ class ValueCheck:
         """Return every field that is edited, without a value, and count the entry if its write lacks one of them."""
         first_kinds: dict[str, str] = {}
         for step in entry.steps:
-            for name, _ in fields_of(None if step.kind == _SAW else step.values):
+            for name, _ in fields_of(None if step.kind == SAW else step.values):
                 first_kinds.setdefault(name, step.kind)
-        self.with_unknown_start += _CHANGE in first_kinds.values()
+        self.with_unknown_start += CHANGE in first_kinds.values()
         return [part for name in first_kinds for part in (name, _NO_TOKEN)]
 
-    def _compare(self, entry: Entry, state: list[str], read: _Step, values: Values, doubtful: set[str]) -> bool:
+    def _compare(self, entry: Entry, state: list[str], read: Step, values: Values, doubtful: set[str]) -> bool:
         """Add to `doubtful` the fields in which a read is not current. Returns whether it shows all of `state`."""
         matched = self.matched[read.kind]
         if values == "\t".join(state):
@@ -221,9 +221,9 @@ class ValueCheck:
                 matched.add(name)
             else:
                 is_same, digest = False, digest_of(token)
-                if sources := [one for one in entry.steps if one.kind != _SAW and _has(one.values, name, digest)]:
+                if sources := [one for one in entry.steps if one.kind != SAW and _has(one.values, name, digest)]:
                     matched.add(name)
-                began_ns = read.call_ns - (self._within_ns if read.kind == _SAW else 0)
+                began_ns = read.call_ns - (self._within_ns if read.kind == SAW else 0)
                 if not any(_is_current(one, entry, name, digest, (began_ns, read.return_ns)) for one in sources):
                     doubtful.add(name)
         return is_same
@@ -255,8 +255,8 @@ class ValueCheck:
             if history.before[final] not in history.wrote[rows[history.status[rows] != STATUS_FAIL]]:
                 gone = rows[:0]  # wrong contents may have replaced them
             self._findings += (one for row in gone.tolist() for one in finding(LOST_EDITS, row, final))
-            if keys[number].reads[0][0].kind == _SAW:
-                for read, newer in _overwritten_reads(history, rows):
+            if keys[number].reads[0][0].kind == SAW:
+                for read, newer in overwritten_reads(history, rows):
                     if not history.final[read] and newer not in gone:
                         self._findings += finding(STALE_READS, newer, read)
 

@@ -18,8 +18,8 @@ import requests
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
-from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, _Response
-from swarmproof.workloads.ledger.readers.read_trace import _redirect_target
+from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response
+from swarmproof.workloads.ledger.readers.read_trace import redirect_target
 from swarmproof.workloads.ledger.recording.attempts import Attempt
 
 _DENIED: Final = (401, 403)
@@ -85,7 +85,7 @@ class _Status(int):
     __hash__ = int.__hash__
 
 
-class _ErrorPage(_Response):
+class _ErrorPage(Response):
     _use: _Use
 
     def __getattribute__(self, name: str) -> Any:
@@ -183,7 +183,7 @@ def _use_of(response: requests.Response) -> _Use | None:
     is_barrier = is_diverted(asked, response.url)
     sections = {urlsplit(one).path.strip("/").partition("/")[0] for one in (asked, response.url)}
     is_other_page = sent.method == "GET" and "html" in response.headers.get("Content-Type", "") and len(sections) > 1
-    if not (is_barrier or (is_other_page and _redirect_target(response))):
+    if not (is_barrier or (is_other_page and redirect_target(response))):
         return None
     text = f"{label} was redirected to {redact(urlsplit(response.url).path)}; assert the url if that is expected"
     # The status of such a page is 200, so a function that merely checks `ok` has relied on it.

@@ -17,7 +17,7 @@ from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, Fina
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.records.durations import parse_duration_s
-from swarmproof.records.run.invariants import _BLIND, HELD, UNDECIDED, VIOLATED
+from swarmproof.records.run.invariants import BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records.run.run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
 from swarmproof.workloads.ledger.invariant_checks.invariant_client import InvariantClient
 from swarmproof.workloads.ledger.invariant_checks.script_state import fingerprints, has_other_effects
@@ -261,7 +261,7 @@ class InvariantFinalReader(FinalReader):
             with WORKER_FILES.watching(one.function) as files:
                 outcome, message = evaluate(one, self.phase.environment)
             if hidden := [*_WORKER_STATE.only_in_workers(name, before), *files]:
-                outcome, message = _BLIND, _listed(hidden)
+                outcome, message = BLIND, _listed(hidden)
             elif lost_workers and outcome != UNDECIDED and (variables := _WORKER_STATE.variables_of(name)):
                 result = "it held" if outcome == HELD else f"it failed ({message})"
                 outcome, message = UNDECIDED, f"{result}, but a lost worker may have changed {_listed(variables)}"

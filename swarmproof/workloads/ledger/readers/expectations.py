@@ -3,15 +3,15 @@
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, field
 
-from swarmproof.judge.run_events import _with_models
+from swarmproof.judge.run_events import with_models
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.events import RecordedEvent, read_events
-from swarmproof.records.histories.ledgers import _CHANGE, _SAW, LEDGER
+from swarmproof.records.histories.ledgers import CHANGE, LEDGER, SAW
 from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.workloads.ledger.checking.entries import Entry, entries_of
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, ledgers_in
-from swarmproof.workloads.ledger.readers.read_writes import Write, _WriteCollector, cooperatively
+from swarmproof.workloads.ledger.readers.read_writes import Write, WriteCollector, cooperatively
 from swarmproof.workloads.ledger.readers.reader import Snapshot
 
 
@@ -27,10 +27,10 @@ class Expectations:
     adopted: list[Write] = field(default_factory=list)
 
     def add(self, entry: Entry) -> None:
-        edits = [step for step in entry.steps if step.kind != _SAW]
+        edits = [step for step in entry.steps if step.kind != SAW]
         self.fields.update(name for step in edits for name, _ in fields_of(step.values))
         if entry.row is None and edits:
-            is_there = any(step.kind == _CHANGE and step.outcome == ACKNOWLEDGED for step in edits)
+            is_there = any(step.kind == CHANGE and step.outcome == ACKNOWLEDGED for step in edits)
             self.adopted.append(Write(entry.key, None, OK if is_there else INFO, edits[0].call_ns))
         if entry.deletions():
             self.optional.add(entry.key)
@@ -53,7 +53,7 @@ def writes_and_expectations(
 
     Only the ledgers that have values or edits have expectations.
     """
-    collector = _WriteCollector(origins, None, None)
+    collector = WriteCollector(origins, None, None)
 
     def collected() -> Iterator[RecordedEvent]:
         for event in cooperatively(read_events(run)):
@@ -61,7 +61,7 @@ def writes_and_expectations(
                 collector.add(event)
                 yield event
 
-    ledgers = ledgers_in(event for _, event in _with_models(collected(), {}))
+    ledgers = ledgers_in(event for _, event in with_models(collected(), {}))
     names = collector.with_edits.union(origins & with_values)
     result = {name: Expectations() for name in names}
     for name in result.keys() & ledgers.keys():

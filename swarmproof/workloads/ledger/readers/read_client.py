@@ -50,7 +50,7 @@ class _Overdue(BaseException):
     """Not an Exception, which a retry loop in the user's code would catch."""
 
 
-class _Response(requests.Response):
+class Response(requests.Response):
     """Accepts the calls of a `catch_response` block, so that users and readers can share a login function."""
 
     def success(self) -> None:
@@ -60,7 +60,7 @@ class _Response(requests.Response):
         raise ReadError(str(reason))
 
 
-def _use_prior_knowledge(session: requests.Session, url: str) -> None:
+def use_prior_knowledge(session: requests.Session, url: str) -> None:
     """Reach this host as users with `http2 = True` do. With TLS, a server can offer HTTP/1.1 beside it."""
     if url.lower().startswith("http://"):
         from swarmproof.users.http.requests_adapter import Http2Adapter  # importing it adds command-line options
@@ -96,7 +96,7 @@ class ReadClient(requests.Session):
             self.verify = False
         for user_class in users:
             if getattr(user_class, "http2", False) is True:
-                _use_prior_knowledge(self, str(environment.host or user_class.host))
+                use_prior_knowledge(self, str(environment.host or user_class.host))
         #: The last error, even if the user's code caught it.
         self.error: ReadError | None = None
         self.last_response: requests.Response | None = None
@@ -201,7 +201,7 @@ class ReadClient(requests.Session):
             except requests.RequestException as cause:
                 error = ReadError(f"{label} failed: {type(cause).__name__}")
             else:
-                response.__class__ = _Response
+                response.__class__ = Response
                 self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
                 self.trace.add(response, is_streamed=bool(options.get("stream")))
                 if not self._is_error(status):

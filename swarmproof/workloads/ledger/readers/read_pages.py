@@ -36,7 +36,7 @@ def next_page_hint(response: Any) -> str:
     return "" if response is None else _next_page(response, _paging_fields(response))
 
 
-def _end_of_list(response: Any, rows: int, *, has_paged: bool) -> tuple[str, bool]:
+def end_of_list(response: Any, rows: int, *, has_paged: bool) -> tuple[str, bool]:
     """Return what in the last response of a list of `rows` values suggests more, and whether the list is whole."""
     if response is None:
         return "", has_paged

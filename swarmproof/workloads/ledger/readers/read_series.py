@@ -9,7 +9,7 @@ from swarmproof.workloads.ledger.readers.reader import Snapshot
 #: A message shows the sizes of this many reads, up to the first that disagreed and the one after it.
 _SIZES_SHOWN: Final = 6
 #: A list that changes while it is read can skip about so many rows at each page boundary.
-_SKIPPED_PER_PAGE: Final = 2
+SKIPPED_PER_PAGE: Final = 2
 
 
 class ReadSeries:
@@ -59,7 +59,7 @@ class ReadSeries:
         fewer |= {key for key, ref in snapshot.stored.items() if previous.stored.get(key, ref) != ref}
         absent = fewer - counts.keys()
         has_duplicates = counts.total() > len(counts)
-        if not is_paged or (len(absent) > _SKIPPED_PER_PAGE * pages and not has_duplicates):
+        if not is_paged or (len(absent) > SKIPPED_PER_PAGE * pages and not has_duplicates):
             self._note(absent, fewer - absent)
         elif is_changing:
             counts = Counter(counts.keys())

@@ -26,7 +26,7 @@ class Trace:
         self.last_status = response.status_code
         self.has_turned_page = response.url != self._url and _resource(response.url) == _resource(self._url)
         self._url = response.url
-        if target := _redirect_target(response):
+        if target := redirect_target(response):
             self.redirects.add(target)
         body = b"" if is_streamed else response.content
         if body == self._body:
@@ -50,7 +50,7 @@ class Trace:
         return ""
 
 
-def _redirect_target(response: Any) -> str:
+def redirect_target(response: Any) -> str:
     """Return the path that redirects led to, or "" if there were none or it is merely the canonical address."""
     if not response.history:
         return ""

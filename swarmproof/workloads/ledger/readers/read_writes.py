@@ -9,7 +9,7 @@ import gevent
 
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.events import RecordedEvent, read_events
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _UNOBSERVED, DETAIL, LEDGER, WRITE, ref_and_id
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, DETAIL, LEDGER, UNOBSERVED, WRITE, ref_and_id
 from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 
@@ -17,8 +17,8 @@ T = TypeVar("T")
 
 _ITEMS_PER_TURN: Final = 200
 #: A generated ref, and its part that is the same for all writes of one ledger in one process.
-_REF_PREFIX: Final = re.compile(r"r[0-9a-f]{12}")
-_GENERATED_REF: Final = re.compile(rf"({_REF_PREFIX.pattern})[0-9a-f]{{7}}")
+REF_PREFIX: Final = re.compile(r"r[0-9a-f]{12}")
+GENERATED_REF: Final = re.compile(rf"({REF_PREFIX.pattern})[0-9a-f]{{7}}")
 
 
 class Write(NamedTuple):
@@ -53,7 +53,7 @@ def writes_of(
     edited: dict[str, dict[str, RecordedEvent]] | None = None,
 ) -> dict[str, list[Write]]:
     """By ledger. `edited` receives, by ledger and key, the first change or deletion. Errors: HistoryError."""
-    collector = _WriteCollector(ledgers, max_acknowledged, edited)
+    collector = WriteCollector(ledgers, max_acknowledged, edited)
     for event in cooperatively(read_events(run)):
         if not collector.acknowledged:
             break
@@ -61,7 +61,7 @@ def writes_of(
     return collector.writes()
 
 
-class _WriteCollector:
+class WriteCollector:
     """Takes the events of a run one by one. The arguments are those of `writes_of`."""
 
     def __init__(
@@ -83,9 +83,9 @@ class _WriteCollector:
             ref, server_id = ref_and_id(event)
             if server_id is not None:
                 self._ids[name].setdefault(ref, []).append(server_id)
-            if _UNOBSERVED in event.value[3:]:
+            if UNOBSERVED in event.value[3:]:
                 self._retracted.add(ref)
-        elif event.what in (_CHANGE, _DELETE):
+        elif event.what in (CHANGE, DELETE):
             self.with_edits.add(name)
             if self._edited is not None:
                 self._edited.setdefault(name, {}).setdefault(event.value[0], event)
@@ -102,10 +102,10 @@ class _WriteCollector:
         return {name: list(_with_ids(some, self._ids[name])) for name, some in self._writes.items()}
 
 
-def _own_prefixes(writes: Mapping[str, list[Write]]) -> dict[str, set[str]]:
+def own_prefixes(writes: Mapping[str, list[Write]]) -> dict[str, set[str]]:
     """Return, by ledger, the prefixes of its generated refs. A script may pass refs on to another ledger's `write`."""
     used = {
-        name: {match[1] for write in cooperatively(some) if (match := _GENERATED_REF.fullmatch(write.ref))}
+        name: {match[1] for write in cooperatively(some) if (match := GENERATED_REF.fullmatch(write.ref))}
         for name, some in writes.items()
     }
     users = Counter(prefix for prefixes in used.values() for prefix in prefixes)

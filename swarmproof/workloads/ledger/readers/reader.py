@@ -28,9 +28,9 @@ from swarmproof.workloads.ledger.readers.read_client import (
     describe,
     time_limit,
 )
-from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample, _end_of_list
+from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample, end_of_list
 from swarmproof.workloads.ledger.readers.read_trace import Trace
-from swarmproof.workloads.ledger.readers.read_writes import _REF_PREFIX, Write, cooperatively
+from swarmproof.workloads.ledger.readers.read_writes import REF_PREFIX, Write, cooperatively
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger
@@ -155,7 +155,7 @@ class Reader:
                 elif until_found and (snapshot.found or not wanted):
                     return snapshot
             if not until_found:
-                snapshot.next_page, snapshot.is_whole = _end_of_list(
+                snapshot.next_page, snapshot.is_whole = end_of_list(
                     client.last_response, snapshot.rows, has_paged=self.trace.has_turned_page
                 )
         return snapshot
@@ -168,7 +168,7 @@ class Reader:
     def _count_foreign(self, value: str, snapshot: Snapshot) -> None:
         snapshot.foreign_rows += 1
         is_collecting = self.prefixes and len(snapshot.lookalikes) < _MAX_LOOKALIKES
-        if is_collecting and not self.prefixes.isdisjoint(_REF_PREFIX.findall(value.lower())):
+        if is_collecting and not self.prefixes.isdisjoint(REF_PREFIX.findall(value.lower())):
             snapshot.lookalikes.add(value)
 
     @contextlib.contextmanager

@@ -21,7 +21,7 @@ from swarmproof.workloads.ledger.readers.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import why_truncated
 from swarmproof.workloads.ledger.readers.read_series import ReadSeries
-from swarmproof.workloads.ledger.readers.read_writes import _GENERATED_REF, Write, _own_prefixes
+from swarmproof.workloads.ledger.readers.read_writes import GENERATED_REF, Write, own_prefixes
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 from swarmproof.workloads.ledger.recording.untracked import successes
 
@@ -255,7 +255,7 @@ class FinalRead:
         if self._parent and self._within_s:  # undoing half-done work, such as by a refund, is work too
             others &= series.returned
         unsteady = (others | series.unsteady) - required
-        unwritten = set(filter(_GENERATED_REF.fullmatch, snapshot.lookalikes))
+        unwritten = set(filter(GENERATED_REF.fullmatch, snapshot.lookalikes))
         return how._replace(
             reads=series.reads,
             sizes=list(series.sizes) if required or unsteady else (),
@@ -381,7 +381,7 @@ class LedgerFinalReader(FinalReader):
         with_values = {name for name in origins if self.ledgers[name]._has_values}
         writes, expected = writes_and_expectations(run, origins, with_values)
         reads: dict[str, FinalRead] = {}
-        prefixes = _own_prefixes(writes)
+        prefixes = own_prefixes(writes)
         for name, reader in self._readers.items():
             reader.prefixes = prefixes[reader.origin]
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None

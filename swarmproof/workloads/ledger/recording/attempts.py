@@ -13,22 +13,22 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery
 from swarmproof.workloads.ledger.recording import graphql
 
-_READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
+READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
 _SUCCESS: Final = re.compile(r"(?:->|,) (?:2\d\d|OK)(?:[,;]|$)")
 #: The method of a gRPC call, and its status if the server sent OK. Other codes follow that, clear of HTTP's statuses.
-_GRPC: Final = "GRPC"
-_GRPC_OK: Final = 1000
+GRPC: Final = "GRPC"
+GRPC_OK: Final = 1000
 #: The last part of a gRPC method's path says whether it reads, unless it joins two verbs as in GetOrCreate.
 _GRPC_READING: Final = re.compile(
     r".*/(?!\w*(?:And|Or)[A-Z])(?:Batch)?(?:Get|List|Range|Read|Search|Find|Lookup|Fetch|Describe|Watch)(?:[A-Z]\w*)?"
 )
 #: These statuses ask for the same request at another address (RFC 9110, 15.4.8 and 15.4.9).
-_REPEATING: Final = (307, 308)
-_LOGIN: Final = re.compile(r"log[-_]?[io]n|sign[-_]?in|\b(?:sso|o?auth2?|authorize|sessions?|token)\b", re.IGNORECASE)
+REPEATING: Final = (307, 308)
+LOGIN: Final = re.compile(r"log[-_]?[io]n|sign[-_]?in|\b(?:sso|o?auth2?|authorize|sessions?|token)\b", re.IGNORECASE)
 #: What may differ between the attempts of one operation: times, counters and random ids.
 _VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)")
 #: So much of a body is kept until its block ends.
-_MAX_BODY_BYTES: Final = 1 << 14
+MAX_BODY_BYTES: Final = 1 << 14
 _MAX_SHOWN_PATH: Final = 80
 _MAX_SHOWN_ATTEMPTS: Final = 6
 
@@ -85,10 +85,10 @@ class Attempt:
     def writes(self) -> bool:
         if self.stated is not None:
             return not self.stated.only_reads and (self.stated.delivery is not Delivery.ONE_WAY or bool(self.refs))
-        if self.method == _GRPC:
+        if self.method == GRPC:
             return not _GRPC_READING.fullmatch(self.path)
-        is_query = 0 < len(self.body) < _MAX_BODY_BYTES and graphql.only_reads(self.path, self.body)
-        return self.method not in _READING and not is_query
+        is_query = 0 < len(self.body) < MAX_BODY_BYTES and graphql.only_reads(self.path, self.body)
+        return self.method not in READING and not is_query
 
     @property
     def _operation(self) -> bytes:
@@ -105,7 +105,7 @@ class Attempt:
 
     def _is_continued_by(self, method: str, path: str) -> bool:
         """Return whether a request repeats this one, as its response demanded."""
-        if self.status not in _REPEATING or not self.location or method != self.method:
+        if self.status not in REPEATING or not self.location or method != self.method:
             return False
         try:
             target = urlsplit(urljoin(self.path, self.location.strip())).path
@@ -115,7 +115,7 @@ class Attempt:
 
     @property
     def is_2xx(self) -> bool:
-        return self.status is not None and (200 <= self.status < 300 or self.status == _GRPC_OK)
+        return self.status is not None and (200 <= self.status < 300 or self.status == GRPC_OK)
 
     @property
     def has_result(self) -> bool:
@@ -136,10 +136,10 @@ class Attempt:
             return "not sent"
         if self.stated is not None:
             return _stated_result(self.stated)
-        if self.is_redirect and not self.failed and self.status not in _REPEATING and self._destination:
+        if self.is_redirect and not self.failed and self.status not in REPEATING and self._destination:
             return f"{self.status} to {self._destination}"
         if self.status is not None:
-            return f"{self.status} (failed)" if self.failed and self.status < 400 else _status_name(self.status)
+            return f"{self.status} (failed)" if self.failed and self.status < 400 else status_name(self.status)
         if self.is_http:
             return "no response"
         return "failed" if self.failed else "ok"
@@ -154,8 +154,8 @@ def _stated_result(outcome: CallOutcome) -> str:
     return kind if outcome.code is None else f"{kind} {redact(str(outcome.code))[:_MAX_SHOWN_PATH]}"
 
 
-def _status_name(status: int) -> str:
-    return Code(status - _GRPC_OK).name if status >= _GRPC_OK else str(status)
+def status_name(status: int) -> str:
+    return Code(status - GRPC_OK).name if status >= GRPC_OK else str(status)
 
 
 class Statuses(NamedTuple):
@@ -187,7 +187,7 @@ class Statuses(NamedTuple):
         return attempt.stated.answer is Answer.REFUSAL or attempt.code in self.refused_codes
 
 
-def _join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:
+def join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:
     """Make each chain of 307 and 308 one attempt, with the path of its first hop and the result of its last."""
     continued = {one.previous_hop for one in attempts}
     joined = []
@@ -198,7 +198,7 @@ def _join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:
         if first is last:
             joined.append(last)
         else:  # some frameworks send a 307 to their login page, whose 200 stores nothing
-            failed = last.failed or bool(_LOGIN.search(last.path) and not _LOGIN.search(first.path))
+            failed = last.failed or bool(LOGIN.search(last.path) and not LOGIN.search(first.path))
             joined.append(replace(last, path=first.path, query=first.query, refs=first.refs | last.refs, failed=failed))
     return joined
 
@@ -210,7 +210,7 @@ def writing_attempts(attempts: Sequence[Attempt], ref: str) -> list[Attempt]:
     """
     writing = [one for one in attempts if one.writes and (ref in one.refs or not one.refs)]
     first = next((place for place, one in enumerate(writing) if ref in one.refs), 0)
-    return [one for one in writing[:first] if one.method == _GRPC] + writing[first:]
+    return [one for one in writing[:first] if one.method == GRPC] + writing[first:]
 
 
 def outcome(writing: Sequence[Attempt], statuses: Statuses) -> str:
@@ -230,7 +230,7 @@ def outcome(writing: Sequence[Attempt], statuses: Statuses) -> str:
     return OK if all(steps.values()) else INFO
 
 
-def _is_ambiguous(writing: Sequence[Attempt], statuses: Statuses) -> bool:
+def is_ambiguous(writing: Sequence[Attempt], statuses: Statuses) -> bool:
     """Return whether a step failed in one form and succeeded in another, so that its requests may be no retries."""
     if all(map(statuses.acknowledges, writing)):
         return False

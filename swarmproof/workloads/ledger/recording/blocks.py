@@ -13,7 +13,7 @@ from gevent import Greenlet, GreenletExit, getcurrent
 
 from swarmproof.records.tracking.call_outcomes import OBSERVERS, Answer, CallOutcome, Delivery
 from swarmproof.records.tracking.lineage import Job, Submit, intercept_jobs
-from swarmproof.workloads.ledger.recording.attempts import _MAX_BODY_BYTES, Attempt
+from swarmproof.workloads.ledger.recording.attempts import MAX_BODY_BYTES, Attempt
 
 #: A shorter ref could occur in an unrelated request by chance.
 MIN_SEARCHED_LENGTH: Final = 6
@@ -92,7 +92,7 @@ class Scope:
         data = data.encode(errors="replace") if isinstance(data, str) else data
         if isinstance(data, bytes | bytearray):
             self.search(attempt, data)
-            attempt.body += data[: _MAX_BODY_BYTES - len(attempt.body)]
+            attempt.body += data[: MAX_BODY_BYTES - len(attempt.body)]
 
     def note_unobserved(self, client: str, *, is_related: bool = True) -> None:
         """Add an attempt for a client whose requests cannot be seen. Unless `is_related`, it may only prepare one."""
@@ -125,9 +125,9 @@ SCOPES: Final[dict[Any, Scope]] = OBSERVERS
 
 #: The blocks whose refs are looked for in the requests of other greenlets, oldest first. A block without any request
 #: stays here after its end, as it may have queued one.
-_WATCHED: Final[dict["Block", None]] = {}
+WATCHED: Final[dict["Block", None]] = {}
 _MAX_WATCHED: Final = 200
-_OTHER_THREAD: Final = "another thread"
+OTHER_THREAD: Final = "another thread"
 
 
 class Block:
@@ -154,22 +154,22 @@ class Block:
 
     def watch(self) -> None:
         """Have `note_stray` called if a greenlet that does not work for this block sends its ref."""
-        _WATCHED[self] = None
-        if len(_WATCHED) > _MAX_WATCHED:
-            _WATCHED.pop(next(iter(_WATCHED)), None)
+        WATCHED[self] = None
+        if len(WATCHED) > _MAX_WATCHED:
+            WATCHED.pop(next(iter(WATCHED)), None)
 
     def note_stray(self) -> None:
         """Note that the current greenlet is sending the ref in a writing request."""
         if self.on_late_request is None:
             if not any(self.ref in one.refs for one in self.attempts):
-                self.attempts.append(Attempt("", _OTHER_THREAD, self.depth, {self.ref}, is_unobserved=True))
+                self.attempts.append(Attempt("", OTHER_THREAD, self.depth, {self.ref}, is_unobserved=True))
         elif getcurrent() is not self._owner:  # the user's own next step is no part of the write
             self.on_late_request()
-        _WATCHED.pop(self, None)
+        WATCHED.pop(self, None)
 
     def close(self) -> None:
         self.is_closed = True
-        _WATCHED.pop(self, None)
+        WATCHED.pop(self, None)
         for greenlet in (self._owner, *self.greenlets):
             scope = SCOPES.get(greenlet)
             if scope and self in scope.blocks:

@@ -5,13 +5,13 @@ from typing import Final
 
 from swarmproof.protocols.grpc import Code
 from swarmproof.records.histories.entry_values import Values
-from swarmproof.records.histories.ledgers import _UNOBSERVED_EDIT, LedgerLog
+from swarmproof.records.histories.ledgers import UNOBSERVED_EDIT, LedgerLog
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.recording.attempts import _GRPC_OK, Attempt
-from swarmproof.workloads.ledger.recording.blocks import _OTHER_THREAD
+from swarmproof.workloads.ledger.recording.attempts import GRPC_OK, Attempt
+from swarmproof.workloads.ledger.recording.blocks import OTHER_THREAD
 from swarmproof.workloads.ledger.recording.write import Write, Writer
 
-_NOT_FOUND: Final = {404, 410, _GRPC_OK + Code.NOT_FOUND}
+_NOT_FOUND: Final = {404, 410, GRPC_OK + Code.NOT_FOUND}
 
 
 class Edit(Write):
@@ -44,6 +44,6 @@ class Edit(Write):
         log._end_edit(self._number, self._ref, self._values, status, request, may_repeat=status == OK and any(is_open))
 
     def _retract(self) -> None:
-        self._usual.unobserved = _OTHER_THREAD
+        self._usual.unobserved = OTHER_THREAD
         if log := self._writer.log:
-            log._retract(self._ref, _UNOBSERVED_EDIT)
+            log._retract(self._ref, UNOBSERVED_EDIT)

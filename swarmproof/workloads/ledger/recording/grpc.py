@@ -11,11 +11,11 @@ from swarmproof.protocols.host import parse_host
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of
 from swarmproof.users.grpc.rpc import Method, Rpc
-from swarmproof.users.grpc.user import GrpcUser, _channel_class, server_of
+from swarmproof.users.grpc.user import GrpcUser, channel_class, server_of
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, BrokenReader, ReadClient, ReadError
-from swarmproof.workloads.ledger.recording.attempts import _GRPC, _GRPC_OK, Attempt
-from swarmproof.workloads.ledger.recording.blocks import _WATCHED, SCOPES, Scope
-from swarmproof.workloads.ledger.recording.observers import _peer_of
+from swarmproof.workloads.ledger.recording.attempts import GRPC, GRPC_OK, Attempt
+from swarmproof.workloads.ledger.recording.blocks import SCOPES, WATCHED, Scope
+from swarmproof.workloads.ledger.recording.observers import peer_of
 
 if TYPE_CHECKING:
     from swarmproof.users.grpc.channel import Channel
@@ -30,7 +30,7 @@ _LIKE_HTTP: Final = {
 
 
 def _writes(method: Method) -> bool:
-    return Attempt(_GRPC, method.path).writes
+    return Attempt(GRPC, method.path).writes
 
 
 class _CallObserver:
@@ -40,14 +40,14 @@ class _CallObserver:
         self._writes = _writes(method)
         # A copy, because a stream's messages may be taken after its blocks have ended and others have begun.
         self._scope = Scope(list(scope.blocks) if scope else [])
-        self._attempt = scope.begin(_GRPC, method.path) if scope else None
+        self._attempt = scope.begin(GRPC, method.path) if scope else None
         if self._attempt is not None:
             self._attempt._is_open = True
 
     def on_request(self, message: bytes) -> None:
         if self._attempt is not None:
             self._scope.add_body(self._attempt, message)
-        for block in list(_WATCHED) if self._writes else ():
+        for block in list(WATCHED) if self._writes else ():
             if block not in self._scope.blocks and any(form in message for form in block.forms):
                 block.note_stray()  # such as on a stream that was opened before the block
 
@@ -56,8 +56,8 @@ class _CallObserver:
             return
         attempt._is_open = type(rpc.failure) is Cancelled
         if rpc.failure is None or isinstance(rpc.failure, BadStatus):
-            attempt.status = _GRPC_OK + status_of(rpc.failure)[0]
-            attempt.peer = _peer_of(rpc.connection._sock)
+            attempt.status = GRPC_OK + status_of(rpc.failure)[0]
+            attempt.peer = peer_of(rpc.connection._sock)
         else:
             attempt.unsent = not rpc.may_be_applied
 
@@ -65,7 +65,7 @@ class _CallObserver:
 def observer_for(method: Method) -> _CallObserver | None:
     """Return the observer of a call that the current greenlet begins, if it may matter to a block."""
     scope = SCOPES.get(getcurrent())
-    return _CallObserver(method, scope) if scope or _WATCHED or method.streams_requests else None
+    return _CallObserver(method, scope) if scope or WATCHED or method.streams_requests else None
 
 
 class _ReadAccounts(Accounts):
@@ -100,6 +100,6 @@ def read_channel(client: ReadClient, environment: Any, host: str | None) -> "Cha
     settings = next((one for one in users if one._host_text(environment) == text), users[0] if users else GrpcUser)
     try:
         server = server_of(settings, parse_host(text), environment.parsed_options, STALL_S)
-        return _channel_class()(server, _ReadAccounts(client))
+        return channel_class()(server, _ReadAccounts(client))
     except (LocalProtocolError, OptionMistake) as mistake:
         raise BrokenReader(f"client.channel: {mistake}") from None

@@ -95,7 +95,7 @@ def _body_reads(owner: Any, *methods: str) -> None:
         _around(owner, method)(read)
 
 
-def _peer_of(sock: Any) -> tuple[str, int] | None:
+def peer_of(sock: Any) -> tuple[str, int] | None:
     try:
         peer = sock.getpeername()
     except (OSError, AttributeError):  # it is closed, or no socket
@@ -135,7 +135,7 @@ def _http_client(module: Any) -> None:
     @_around(module.HTTPConnection, "getresponse")
     def getresponse(_: Scope, call: Any, connection: Any) -> Any:
         attempt = vars(connection).pop(_ATTEMPT, None)
-        peer = _peer_of(connection.sock)
+        peer = peer_of(connection.sock)
         response = call()
         if attempt:
             attempt.status, attempt.peer = response.status, peer
@@ -200,7 +200,7 @@ def _geventhttpclient(module: Any) -> None:
         except BaseException:
             attempt.unsent = True
             raise
-        attempt.peer = _peer_of(sock)
+        attempt.peer = peer_of(sock)
         return sock
 
 
@@ -218,7 +218,7 @@ def _httpx(module: Any) -> None:
             raise
         attempt.status, attempt.location = response.status_code, response.headers.get("location", "")
         if stream := response.extensions.get("network_stream"):
-            attempt.peer = _peer_of(stream.get_extra_info("socket"))
+            attempt.peer = peer_of(stream.get_extra_info("socket"))
         setattr(response, _ATTEMPT, attempt)
         return response
 
@@ -245,7 +245,7 @@ def _exchanges(owner: Any) -> None:
         head, _, body = data.partition(b"\r\n\r\n")
         attempt = scope.begin(method, url, head)
         scope.add_body(attempt, body)
-        attempt.peer = _peer_of(self._sock)
+        attempt.peer = peer_of(self._sock)
         try:
             with _covering(scope):
                 answer = original(self, request_id, data, call)

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
-from swarmproof.records.histories.ledgers import _CHANGE, _DELETE, _SAW, WRITE
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
 from swarmproof.workloads.ledger.history import LedgerHistory
 
 _DELETING: Final = "delete|remove|destroy|purge"
@@ -14,7 +14,7 @@ _VERBS: Final = f"{_DELETING}|{_CHANGING}"
 #: By kind of step, the names of its requests, and those requests in the description of a block.
 _NAMES: Final = {
     kind: re.compile(rf"^(?:{methods}) |^(?!GET ).*[ /_.](?:{verbs})(?![a-z])", re.IGNORECASE)
-    for kind, methods, verbs in ((_DELETE, "DELETE", _DELETING), (_CHANGE, "PUT|PATCH", _CHANGING))
+    for kind, methods, verbs in ((DELETE, "DELETE", _DELETING), (CHANGE, "PUT|PATCH", _CHANGING))
 }
 _SUCCESS: Final = re.compile(r"(?:->|,) (?:[23]\d\d|OK)\b")
 _NOUN: Final = re.compile(rf"(?<=/)(?!(?:{_VERBS}|id)\b)([a-z_-]+?)(?:e?s)?(?=[/. ?]|$)", re.IGNORECASE)
@@ -55,7 +55,7 @@ def _blocks(ledger: LedgerHistory) -> Iterator[tuple[str, str]]:
     """Yield the description and kind of each block."""
     yield from ((text, WRITE) for text in ledger.writes.requests if text)
     steps = ledger._resource.all_steps if ledger._resource else ledger._steps
-    yield from ((step.request, step.kind) for step in steps if step.kind != _SAW)
+    yield from ((step.request, step.kind) for step in steps if step.kind != SAW)
 
 
 def _tracked(kind: str, ledger: LedgerHistory) -> int:

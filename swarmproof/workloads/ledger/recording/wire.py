@@ -15,8 +15,8 @@ import gevent.socket
 import gevent.ssl
 from gevent import getcurrent
 
-from swarmproof.workloads.ledger.recording.attempts import _READING
-from swarmproof.workloads.ledger.recording.blocks import _WATCHED, SCOPES, Scope
+from swarmproof.workloads.ledger.recording.attempts import READING
+from swarmproof.workloads.ledger.recording.blocks import SCOPES, WATCHED, Scope
 
 #: Only so much of each send and receive is examined.
 _MAX_BYTES: Final = 1 << 16
@@ -39,7 +39,7 @@ def _head_of(data: Any) -> bytes:
 
 def _sent(sock: Any, data: bytes) -> None:
     scope, request = SCOPES.get(getcurrent()), _REQUEST.match(data)
-    if _WATCHED:
+    if WATCHED:
         _find_strays(sock, data, request, scope)
     if scope is None or scope.is_covered:
         return
@@ -78,12 +78,12 @@ def _find_strays(sock: Any, data: bytes, request: re.Match[bytes] | None, scope:
     """Notice a write that was handed to a greenlet or thread which does not work for its block."""
     if request:
         _writing.pop(id(sock), None)
-        if request[1].decode() not in _READING:
+        if request[1].decode() not in READING:
             _writing[id(sock)] = None
         if len(_writing) > _MAX_WRITING:
             del _writing[next(iter(_writing))]
     if id(sock) in _writing:
-        for block in list(_WATCHED):
+        for block in list(WATCHED):
             if any(form in data for form in block.forms) and not (scope and block in scope.blocks):
                 block.note_stray()
 
@@ -92,7 +92,7 @@ def _sending(original: Callable[..., int]) -> Callable[..., int]:
     @functools.wraps(original)
     def send(sock: Any, data: Any, *arguments: Any, **named: Any) -> int:
         count = original(sock, data, *arguments, **named)
-        if count and (_WATCHED or getcurrent() in SCOPES):
+        if count and (WATCHED or getcurrent() in SCOPES):
             _sent(sock, _head_of(data)[:count])
         return count
 
@@ -103,7 +103,7 @@ def _sending_parts(original: Callable[..., int]) -> Callable[..., int]:
     @functools.wraps(original)
     def sendmsg(sock: Any, buffers: Any, *arguments: Any, **named: Any) -> int:
         count = original(sock, parts := list(buffers), *arguments, **named)
-        if count and (_WATCHED or getcurrent() in SCOPES):
+        if count and (WATCHED or getcurrent() in SCOPES):
             _sent(sock, b"".join(map(_head_of, parts))[:count])
         return count
 

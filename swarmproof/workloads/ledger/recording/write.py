@@ -12,16 +12,16 @@ from gevent import GreenletExit, getcurrent
 
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import (
-    _AMBIGUOUS,
-    _BY_SCRIPT,
-    _CONFIRMED,
-    _CONTRADICTED,
-    _DECLINED,
-    _ONLY_READS,
-    _REFUSED_LAST,
-    _UNOBSERVED,
+    AMBIGUOUS,
+    BY_SCRIPT,
+    CONFIRMED,
+    CONTRADICTED,
+    DECLINED,
+    ONLY_READS,
     PARTIAL,
+    REFUSED_LAST,
     STOPPED,
+    UNOBSERVED,
     LedgerLog,
     as_text,
 )
@@ -31,20 +31,20 @@ from swarmproof.records.run.traffic import address_of
 from swarmproof.records.tracking.call_outcomes import Delivery
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
-    _GRPC,
-    _REPEATING,
+    GRPC,
+    REPEATING,
     Attempt,
     Statuses,
-    _is_ambiguous,
-    _join_hops,
     describe,
+    is_ambiguous,
+    join_hops,
     outcome,
     times_sent,
     writing_attempts,
 )
 from swarmproof.workloads.ledger.recording.blocks import (
-    _OTHER_THREAD,
     MIN_SEARCHED_LENGTH,
+    OTHER_THREAD,
     SCOPES,
     Block,
     follow_spawned_work,
@@ -62,7 +62,7 @@ logger = logging.getLogger(__name__)
 
 MAX_KEY_LENGTH: Final = 512
 #: The search for unobserved clients is costly, so it ends at a place when so many blocks have had none.
-_WATCHED_BLOCKS: Final = 20
+WATCHED_BLOCKS: Final = 20
 
 
 @dataclass(slots=True)
@@ -83,7 +83,7 @@ class Usual:
     unobserved: str = ""
 
 
-def _key_text(ledger: str, what: str, value: object) -> str:
+def key_text(ledger: str, what: str, value: object) -> str:
     has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
     if isinstance(value, bool) or not has_text:
         raise TypeError(f"Ledger({ledger!r}): {what} must be a str, int or UUID, not {type(value).__name__}")
@@ -140,7 +140,7 @@ class Writer:
         return ref
 
     def key_text(self, what: str, value: object) -> str:
-        return _key_text(self.name, what, value)
+        return key_text(self.name, what, value)
 
     def warn(self, message: str) -> None:
         if message not in self._warnings:
@@ -221,7 +221,7 @@ class Write:
         self._block = Block(self._ref)
         self._packages = imported_packages()
         usual = self._usual
-        self._is_watched = bool(usual.unobserved) or usual.blocks < _WATCHED_BLOCKS
+        self._is_watched = bool(usual.unobserved) or usual.blocks < WATCHED_BLOCKS
         if self._is_watched:
             self._block.watch()
             CALLS.add(self._block, only_native=usual.has_acknowledged and not usual.unobserved)
@@ -239,7 +239,7 @@ class Write:
         for attempt in block.attempts:
             if attempt._stream is not None and attempt._stream.failure is not None:
                 attempt._note_cut()
-        block.attempts = _join_hops(block.attempts)
+        block.attempts = join_hops(block.attempts)
         writing = self._writing(block)
         self._has_only_read = (
             bool(block.attempts) and not writing and all(map(self._statuses.acknowledges, block.attempts))
@@ -253,7 +253,7 @@ class Write:
             block.watch()
         parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
         is_declared = status == OK and any(one.status == 207 in self._statuses.acknowledged for one in writing)
-        parts.append(_BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
+        parts.append(BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
         request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
             if status == OK and any(attempt.stated and attempt.stated.lacks_setup for attempt in writing):
@@ -291,11 +291,11 @@ class Write:
             scope.note_unobserved(block.http_package)
         elif block.has_connected and not block.has_sent and not usual.has_acknowledged:
             scope.note_unobserved("a connection without a request")
-        elif usual.unobserved == _OTHER_THREAD:  # its request may still be waiting in a queue
-            scope.note_unobserved(_OTHER_THREAD)
+        elif usual.unobserved == OTHER_THREAD:  # its request may still be waiting in a queue
+            scope.note_unobserved(OTHER_THREAD)
 
     def _retract(self) -> None:
-        self._usual.unobserved = _OTHER_THREAD
+        self._usual.unobserved = OTHER_THREAD
         if log := self._writer.log:
             log._retract(self._ref)
 
@@ -311,7 +311,7 @@ class Write:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""
         writing = writing_attempts(block.attempts, self._ref)
         for one in () if writing else block.attempts:
-            if one.method == _GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
+            if one.method == GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
                 return [Attempt("", one.path, one.depth, {self._ref}, _is_open=True)]
         own = [one for one in writing if one.depth <= block.depth]
         if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
@@ -321,23 +321,23 @@ class Write:
     def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
         is_stopped, statuses = raised is GreenletExit, self._statuses
         if raised is None and any(one.is_unobserved or one._is_open for one in writing):
-            return _UNOBSERVED
+            return UNOBSERVED
         if raised is None and self._has_only_read:
-            return _ONLY_READS
+            return ONLY_READS
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
             writing = writing[:-1]
         is_refused = any(map(statuses.acknowledges, writing)) and statuses.is_refusal(writing[-1])
         if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
-            return _CONTRADICTED if is_refused else PARTIAL
-        if outcome(writing, statuses) == OK and _is_ambiguous(writing, statuses):
-            return _CONTRADICTED if is_refused else _AMBIGUOUS
+            return CONTRADICTED if is_refused else PARTIAL
+        if outcome(writing, statuses) == OK and is_ambiguous(writing, statuses):
+            return CONTRADICTED if is_refused else AMBIGUOUS
         if is_refused:
-            return _REFUSED_LAST
+            return REFUSED_LAST
         if is_stopped:
             return STOPPED
         if any(one._is_rejected and one.status == 200 and not one.previous_hop for one in writing):
-            return _DECLINED
-        return _CONFIRMED if self._may_be_confirmed(writing, raised) else ""
+            return DECLINED
+        return CONFIRMED if self._may_be_confirmed(writing, raised) else ""
 
     def _may_be_confirmed(self, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
         """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
@@ -376,7 +376,7 @@ class Write:
         if status == FAIL:
             return INFO if block.has_running_work() else FAIL
         if status == OK:
-            is_certain = not _is_ambiguous(writing, self._statuses)
+            is_certain = not is_ambiguous(writing, self._statuses)
             return OK if is_certain and self._is_complete(block, writing, raised) else INFO
         if raised is None:
             self._advise(block, writing)
@@ -419,7 +419,7 @@ class Write:
                     f"a block used {attempt.path}, whose response swarmproof cannot see, so it is indeterminate; "
                     "check the response in the block, and call ref.acknowledge() or ref.unknown()"
                 )
-            elif attempt.status in _REPEATING:
+            elif attempt.status in REPEATING:
                 writer.warn(f"status {attempt.status} was not followed, so the write is indeterminate")
             elif attempt.status == 202:
                 writer.warn('status 202 is indeterminate unless the ledger has a deadline, such as within="30s"')

@@ -14,7 +14,7 @@ if skew_s := int(os.environ.get("SKEW_S", "0")):
     true_ns = time.time_ns
     time.time_ns = lambda: true_ns() + skew_s * 1_000_000_000
     time.time = lambda: time.time_ns() / 1e9
-    clock._BOOT_ID = Path(os.devnull)
+    clock.BOOT_ID = Path(os.devnull)
 
 
 class Visitor(FastHttpUser):

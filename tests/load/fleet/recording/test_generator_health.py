@@ -11,7 +11,7 @@ from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.recorder import recorder
 
 
-def _taken(lateness_us: list[int], cpu_share: float = 0.1) -> dict[str, object]:
+def taken(lateness_us: list[int], cpu_share: float = 0.1) -> dict[str, object]:
     nothing = Histogram().pack()
     return {"lag": Histogram.of(np.array(lateness_us)).pack(), "unread": nothing, "cpu_share": cpu_share}
 
@@ -69,8 +69,8 @@ def test_the_cpu_share_is_of_the_time_since_the_last_take() -> None:
 
 def test_the_worst_process_speaks_for_the_run() -> None:
     health = Health()
-    health.add("calm", _taken([100] * 100))
-    health.add("late", _taken([300_000] * 100, 0.97))
+    health.add("calm", taken([100] * 100))
+    health.add("late", taken([300_000] * 100, 0.97))
     assert health.lag_p99_s() == pytest.approx(0.3, rel=0.01)
     assert "97% of a core" in health.advice()
     assert "300 ms" in health.advice()
@@ -79,16 +79,16 @@ def test_the_worst_process_speaks_for_the_run() -> None:
 
 def test_a_calm_generator_needs_no_advice() -> None:
     health = Health()
-    health.add("calm", _taken([1_000] * 100, 0.5))
+    health.add("calm", taken([1_000] * 100, 0.5))
     assert health.advice() == ""
 
 
 def test_how_long_replies_lay_unread_is_that_of_the_worst_process_and_absent_where_nobody_knows() -> None:
     health = Health()
-    health.add("calm", _taken([100]))
+    health.add("calm", taken([100]))
     assert "unread_p99_s" not in health.facts()
     for process, unread_us in (("a", [50] * 200), ("b", [3_000] * 3)):
-        health.add(process, _taken([100]) | {"unread": Histogram.of(np.array(unread_us)).pack()})
+        health.add(process, taken([100]) | {"unread": Histogram.of(np.array(unread_us)).pack()})
     facts = health.facts()
     assert facts["unread_p99_s"] == facts["unread_max_s"] == pytest.approx(0.003, rel=0.01)
 

@@ -40,11 +40,11 @@ for user in classes.values():
         return env.Environment(user_classes=[user], parsed_options=Watched(defaults | changes), host=host)
     read.clear()
     user(environment())
-    unread = set(options._offered_by) - read - set(options._OF_ALL_USERS)
+    unread = set(options.offered_by) - read - set(options.OF_ALL_USERS)
     changed = {name: environment(**{name: "other"}) for name in unread}
-    ignored[user.__name__] = [name for name in unread if not list(options._without_effect(changed[name]))]
-    for name in set(options._offered_by) - unread - {*options._NEEDS, "tls_ca"}:
-        assert not list(options._without_effect(environment(**{name: "other"}))), (user, name)
+    ignored[user.__name__] = [name for name in unread if not list(options.without_effect(changed[name]))]
+    for name in set(options.offered_by) - unread - {*options.NEEDS, "tls_ca"}:
+        assert not list(options.without_effect(environment(**{name: "other"}))), (user, name)
 print(json.dumps(ignored))
 """
 TAGGED = """
