@@ -143,8 +143,8 @@ class LocustLoad:
             host=f"{scheme}://127.0.0.1:{port}",
             parsed_options=SimpleNamespace(**(parsed | options)),
         )
-        self._directory = tempfile.TemporaryDirectory()
-        recorder.start(self._directory.name, "benchmark")
+        self.directory = tempfile.TemporaryDirectory()
+        recorder.start(self.directory.name, "benchmark")
         self.store = LatencyStore()
         self._runner = self.environment.create_local_runner()
         self._ticker = gevent.spawn(self._tick)
@@ -177,7 +177,7 @@ class LocustLoad:
         self._runner.stop()
         self._ticker.kill()
         recorder.stop()
-        self._directory.cleanup()
+        self.directory.cleanup()
 
 
 def measure(arguments: argparse.Namespace) -> dict[str, Any]:

@@ -149,8 +149,8 @@ class _Store:
     def _begin(self, ref: str, client: int, change: Row | None) -> Callable[[str], None]:
         """Begin a change or a deletion. Returns the function that ends it with a status."""
         log, values = self._chance.choice(self._logs), values_of(change) if change else None
-        number, request = log._begin_edit(client, ref, values), f"{'PATCH' if change else 'DELETE'} /orders/{ref}"
-        return lambda status: log._end_edit(number, ref, values, status, f"{request} -> {200 if status == OK else 504}")
+        number, request = log.begin_edit(client, ref, values), f"{'PATCH' if change else 'DELETE'} /orders/{ref}"
+        return lambda status: log.end_edit(number, ref, values, status, f"{request} -> {200 if status == OK else 504}")
 
     def _saw(self, ref: str, row: Row) -> None:
         self._chance.choice(self._logs)._saw(ref, values_of(row), 0, "GET /orders/[id]")

@@ -39,7 +39,7 @@ def measure(guard: Guard, named: int, *, is_redirected: bool) -> list[float]:
     guard._redirects = [Redirect("tcp", "", named, port)]
     command = [*SCRIPT_PYTHON, "-c", CLIENT, str(port), str(named if is_redirected else port)]
     with tempfile.TemporaryFile() as output:
-        guard.spawn(command, output=output, within=nullcontext if is_redirected else guard._without_redirects).wait(60)
+        guard.spawn(command, output=output, within=nullcontext if is_redirected else guard.without_redirects).wait(60)
         output.seek(0)
         return [float(word) for word in output.read().split()]
 

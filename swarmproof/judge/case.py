@@ -110,7 +110,7 @@ class Case:
         #: How many operations an earlier check counted; only read for a run without a list of its files.
         self.operations_before = 0
         #: The results of `beside_keys.checks` by workload. The invariants need those of the ledgers too.
-        self._workload_checks: dict[str, list[Check]] = {}
+        self.workload_checks: dict[str, list[Check]] = {}
 
     @classmethod
     def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":
@@ -136,7 +136,7 @@ class Case:
             claim=claim,
             run=run,
         )
-        _ = case._traffic, case.observations, case._older_keys  # any damage must be known before the first check
+        _ = case._traffic, case.observations, case.older_keys  # any damage must be known before the first check
         if needs_cross_check(run, info):
             cross_check(run, info, latency)
             case._compare_with_stored_verdict(run)
@@ -243,13 +243,13 @@ class Case:
         return None
 
     @cached_property
-    def _older_keys(self) -> list[str]:
+    def older_keys(self) -> list[str]:
         """The keys that the script named itself on an existing store, and that seem to have held data already."""
         marks = [one.mark for one in self._clusters]
         return keys_with_older_data(self.history, marks) if marks else []
 
     @cached_property
-    def _older_objects(self) -> dict[str, list[str]]:
+    def older_objects(self) -> dict[str, list[str]]:
         """The same for queues, sets and counters, by workload."""
         marks = [one.mark for one in self._clusters]
         return objects_with_older_data(self.events.others, marks) if marks else {}

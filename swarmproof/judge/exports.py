@@ -50,10 +50,10 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
     header["checks"] = [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE]
     if LEDGER in case.workloads:
         header["fault_periods"] = case.fault_periods
-    if case._older_keys:
-        header["keys_with_older_data"] = case._older_keys
-    if case._older_objects:
-        header["objects_with_older_data"] = case._older_objects
+    if case.older_keys:
+        header["keys_with_older_data"] = case.older_keys
+    if case.older_objects:
+        header["objects_with_older_data"] = case.older_objects
     operations = user_operations(run)
     is_earlier = case.info.is_before_stated_claims
     if is_earlier and len(case.history):
@@ -91,7 +91,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
         except (HistoryError, OSError, TypeError, LookupError, OverflowError) as error:
             raise HistoryError(f"{path}: {error}") from error
     case = Case(history, facts=header, events=events, unsalvaged=operations.unsalvaged_workers, claim=claims)
-    case.fault_periods, case._older_keys, case._older_objects = periods, older_keys, objects
+    case.fault_periods, case.older_keys, case.older_objects = periods, older_keys, objects
     if (written := case.info.operations) is not None and case.operations < written:
         raise HistoryError(
             f"{path}: it has only {case.operations} of the run's {plural(written, 'operation')}; "

@@ -96,7 +96,7 @@ class _Uncheckable(NamedTuple):
 def uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:
     """Those that an earlier run or another program wrote, and those that another workload of this run writes."""
     found = []
-    if older := case._older_keys if workload == KEYS else case._older_objects.get(workload):
+    if older := case.older_keys if workload == KEYS else case.older_objects.get(workload):
         why = "may have held data before this run, and cannot be checked; begin the script's keys with self.keys.prefix"
         found.append(_Uncheckable(older, why, "keys_with_older_data"))
     if shared := case._shared_keys.get(workload):

@@ -56,13 +56,13 @@ class ReadBack:
         return f"the final read reached {got} of {plural(of, 'key')} at {node}{more}"
 
     @property
-    def _late_sentences(self) -> list[str]:
+    def late_sentences(self) -> list[str]:
         return [f"{node} {why}" for node, why in self._why_late.items()]
 
     @property
-    def _late_leaders(self) -> str:
+    def late_leaders(self) -> str:
         """Describe the late nodes if one of them said that it leads; "" otherwise."""
-        return "; ".join(self._late_sentences) if self._leading else ""
+        return "; ".join(self.late_sentences) if self._leading else ""
 
     @property
     def omissions(self) -> list[str]:

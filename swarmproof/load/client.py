@@ -278,7 +278,7 @@ class Client(BaseClient):
                 call, reply = _NOT_SENT, None
                 gevent.sleep(min(BUSY_BACKOFF_S * 2**busy, BUSY_BACKOFF_MAX_S))
                 busy += 1
-                recording._resends(name, failure)
+                recording.resends(name, failure)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:

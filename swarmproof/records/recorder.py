@@ -58,7 +58,7 @@ class Recorder:
         #: Those who keep records in batches: `gather` has them hand on what they have.
         self.gatherers: WeakSet[Gatherer] = WeakSet()
         #: Whether users have had calls that go on beside their tasks, to which Little's law does not apply.
-        self._has_background_calls = False
+        self.has_background_calls = False
         self.warming_up = False  # until all users are spawned, with --reset-stats
         self.process = ""
         self.run: RunDirectory | None = None

@@ -91,9 +91,9 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
     """What was seen, ``4 links carry nothing (n2 | n1, n3)``, then ``n3 leads term 2 after 0.41 s`` and ``first
     acknowledged write after 0.47 s``; or that nothing happened."""
     if not fault.took_effect and not fault.chosen and fault.error:
-        return [f"not injected: {fault._error_line}"]
+        return [f"not injected: {fault.error_line}"]
     if not fault.took_effect:
-        why = fault._error_line or fault.observed
+        why = fault.error_line or fault.observed
         return [f"it did not take effect{': ' + why if why else ''}"]
     parts: list[str] = []
     leader, term = node(fault.after.get("leader")), fault.after.get("term")
@@ -112,7 +112,7 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
     if (exit_s := fault.figures.get("exit_s")) is not None:
         parts.insert(0, f"exited after {exit_s:.2f} s")
     if fault.error:
-        parts.append(fault._error_line)
+        parts.append(fault.error_line)
     return parts + _what_clients_saw(fault)
 
 

@@ -36,6 +36,6 @@ def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Pat
             continue
         if not all(map(is_built_in, files)):
             cluster.users_roles = partial(users_roles, cluster)
-        for fault in plan._resolved_faults():
+        for fault in plan.resolved_faults():
             if fault.needs_leader and fault.affects(cluster.name):
                 cluster.leader_needed_by = fault.spec.what

@@ -64,7 +64,7 @@ class ResolvedPlan:
     @cached_property
     def faults(self) -> Sequence[ResolvedFault]:
         """The plan's faults, each with the targets that it selects and the links, disks and clocks that it needs."""
-        return tuple(self.plan._resolved_faults())
+        return tuple(self.plan.resolved_faults())
 
     @cached_property
     def schedule(self) -> Sequence[ScheduledFault]:

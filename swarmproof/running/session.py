@@ -176,7 +176,7 @@ class Session:
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
         print_preflight(self._run, self._printer)
-        for warning in self._fleet._option_warnings():
+        for warning in self._fleet.option_warnings():
             self._printer.warn(warning)
         found = LocustSettings.from_json(self._fleet.settings())
         if applied := found.applied:
@@ -213,7 +213,7 @@ class Session:
             self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
         self._read_phase.release_locust()
         within_s = 0.0 if self._interrupted or self._problems else supervisor._recovery_within_s
-        supervisor._service_watch.check_all(self._read_phase._nodes_not_back, supervisor._last_healed_ns, within_s)
+        supervisor._service_watch.check_all(self._read_phase.nodes_not_back, supervisor._last_healed_ns, within_s)
         self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 

@@ -249,7 +249,7 @@ class F00DClient(Client):
         metrics.acknowledged(call.return_ns - call.call_ns)
 
     def _before_retry(self, state: Any) -> None:
-        self.recording._resends(TOGGLE, state.outcome.exception())
+        self.recording.resends(TOGGLE, state.outcome.exception())
         timed_out = isinstance(state.outcome.exception(), ReplyTimeout)
         self.metrics.retransmit(TIMEOUT if timed_out else CONNECTION_FAILED)
 

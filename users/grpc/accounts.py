@@ -81,7 +81,7 @@ class LoadAccounts(Accounts):
         return now_ns - note_request(current, now_ns)
 
     def after_start(self) -> None:
-        recorder._has_background_calls = True
+        recorder.has_background_calls = True
         if (lane := self._lanes.get(getcurrent())) is not None:
             Pace.returned(lane.pace, monotonic_ns())  # the caller goes on, but for a schedule the call has not ended
             lane.pace.has_yielded = False

@@ -83,7 +83,7 @@ class RequestReport:
         name, times, meta = self._name, self._times, self._meta
         extra = None
         if failure is None and response._is_diverted:
-            recorder.evidence._count_diversion(recording.operation(name if meta is None else meta["name"]))
+            recorder.evidence.count_diversion(recording.operation(name if meta is None else meta["name"]))
         if meta is None:
             self._sent = recording, name, times[2], failure is None
             first_byte_ns = response._first_byte_ns

@@ -63,7 +63,7 @@ class Stream:
         self._plain = b""  # unpacked and not read
         self._unread: deque[tuple[bytes, int]] = deque()  # each with the time of its arrival
         self._unread_bytes = 0
-        self._is_held = False
+        self.is_held = False
         self._is_left = False  # before its end
         self._heard_ns = self._read_ns = self._ended_ns = 0
         # For how long it has been held back, which the times of events leave out.
@@ -95,8 +95,8 @@ class Stream:
         self._unread_bytes += len(data) + _PIECE_BYTES
         if self.life is not None:
             self.life.progress(now_ns)
-        if self._unread_bytes > MAX_UNREAD_BYTES and not self._is_held:
-            self._is_held = True
+        if self._unread_bytes > MAX_UNREAD_BYTES and not self.is_held:
+            self.is_held = True
             self.on_flow(False)
         reader = self._reader
         if reader is not None:
@@ -192,7 +192,7 @@ class Stream:
                     self._wait()
                 data, self._read_ns = piece = self._unread.popleft()
                 self._unread_bytes -= len(data) + _PIECE_BYTES
-                if self._is_held and self._unread_bytes <= MAX_UNREAD_BYTES // 2:
+                if self.is_held and self._unread_bytes <= MAX_UNREAD_BYTES // 2:
                     self._resume()
                 if not self._encoding:
                     return piece
@@ -232,7 +232,7 @@ class Stream:
     def _resume(self) -> None:
         now_ns = monotonic_ns()
         self._held_ns += now_ns - self._heard_ns
-        self._is_held, self._heard_ns = False, now_ns
+        self.is_held, self._heard_ns = False, now_ns
         if self.life is not None:
             self.life.listen(now_ns)
             self.life.held_ns = self._held_ns

@@ -357,7 +357,7 @@ class KvClient(BaseClient):
             node = cluster.any_node() if attempts.anywhere else cluster.node_to_try()
             if _is_unanswered(attempts.failure):
                 recording, name = attempts.read_as or (self.recording, op)
-                recording._resends(name, attempts.failure)
+                recording.resends(name, attempts.failure)
             attempts.number += 1
             attempts._previous, attempts.failure = attempts.failure, None
             followed, follow_at_once = follow_at_once, False

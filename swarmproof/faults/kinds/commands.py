@@ -45,7 +45,7 @@ class Commands:
     def __init__(self, guard: Guard, directory: Path, folder: Path | None = None) -> None:
         self.guard = guard
         self.folder = folder
-        self._directory = directory
+        self.directory = directory
 
     def run(self, name: str, text: str, give_up: Callable[[], bool], *, leaves: bool = False, script: str = "") -> None:
         """To its end. Errors: CommandFailed. `leaves`: what it has started in the background stays.
@@ -58,7 +58,7 @@ class Commands:
 
     def begin(self, name: str, text: str, give_up: Callable[[], bool], *, script: str = "") -> ChildProcess:
         """To its end, and give the shell that keeps what it left in the background. Errors: CommandFailed."""
-        status = self._directory / name / "status"
+        status = self.directory / name / "status"
         status.parent.mkdir(parents=True, exist_ok=True)
         status.unlink(missing_ok=True)
         process = self._started(name, ["sh", "-c", _AND_STAY, "sh", script or text, str(status.absolute())])
@@ -76,11 +76,11 @@ class Commands:
         process = ChildProcess(
             name,
             command,
-            directory=self._directory / name,
+            directory=self.directory / name,
             guard=self.guard,
             cwd=self.folder,
             leaves=leaves,
-            within=self.guard._without_redirects,  # it may need sudo, and what `heal` starts outlives its keeper
+            within=self.guard.without_redirects,  # it may need sudo, and what `heal` starts outlives its keeper
         )
         process.start()
         return process

@@ -151,7 +151,7 @@ def _owner(targets: Sequence[Target], members: Sequence[Member]) -> Target:
 
 
 def _site(commands: Commands, targets: Sequence[Target], log: str) -> Site:
-    return Site({target.name: target for target in targets}, commands.guard, commands.folder, commands._directory / log)
+    return Site({target.name: target for target in targets}, commands.guard, commands.folder, commands.directory / log)
 
 
 def _changes_nothing(target: Target, version: Version) -> str:

@@ -68,7 +68,7 @@ class _OnDisk(Fault):
 
     def _on_data(self, injection: Injection, member: Member, effect: str) -> str | None:
         """The evidence, once the node's disk has hit more than its standard output and error."""
-        if not (hit := disk_of(member)._hit()):
+        if not (hit := disk_of(member).hit()):
             return None
         files = files_of(member, injection)
         if data := [path for path in hit if path not in files.output]:
@@ -93,7 +93,7 @@ class _Refusing(_OnDisk):
             if member.disk is None:
                 _control_file(member).write_text(f"{self.wish}\n")
             else:
-                member.disk._forget_hits()
+                member.disk.forget_hits()
                 type(self).switch(member.disk, True)
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
@@ -157,7 +157,7 @@ class SlowFsync(_OnDisk):
         delay_s = injection.value(DELAY)
         for member in injection.choice.members:
             if member.disk is not None:
-                member.disk._forget_hits()
+                member.disk.forget_hits()
                 member.disk.slow(delay_s)
             else:
                 injection.memory[member.name] = member.process.log_path.stat().st_size

@@ -65,7 +65,7 @@ class Clients:
         """Whether the users address another target, and so reach what it hit only through that."""
         return bool(self._addressed) and not any(target in self._addressed for target in self._hit_by(fault))
 
-    def _is_on_the_way(self, fault: FaultRecord) -> bool:
+    def is_on_the_way(self, fault: FaultRecord) -> bool:
         """Whether the users address what it hit, or a target that depends on that, directly or through others."""
         names = {target.name for target in self._addressed}
         for _ in self._targets:

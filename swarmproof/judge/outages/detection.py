@@ -113,7 +113,7 @@ def find_outages(
         if later := found.get(index + 1):
             _continue(outage, later, window)
         elif line.history is None and line.usual.ok > ON_START_REQUESTS * users and _has_ceased(line, windows):
-            blocked_s = line.latency.evidence._longest_blocked_s
+            blocked_s = line.latency.evidence.longest_blocked_s
             hangs = blocked_s >= RELAPSE_S and line.end_s > window.healed_s + window.bound_s
             outage.state = State.FAILS if hangs or outage.state is State.FAILS else State.OPEN
             outage.has_ended, outage.has_ceased = False, not outage.periods
@@ -200,7 +200,7 @@ def _continue(outage: Outage, later: Outage, window: Window) -> None:
 
 def _has_ceased(line: Timeline, windows: Sequence[Window]) -> bool:
     """Whether a busy name fell silent as a window began, or as users got blocked in a client that reports nothing."""
-    last, end_s, blocked_s = line.good[-1], line.end_s, line.latency.evidence._longest_blocked_s
+    last, end_s, blocked_s = line.good[-1], line.end_s, line.latency.evidence.longest_blocked_s
     with_a_window = any(window.first - 1 <= last <= window.first + 1 for window in windows)
     with_users = blocked_s >= RELAPSE_S and last >= max(windows[0].first, end_s - blocked_s - RELAPSE_S)
     is_missing = end_s - last > RELAPSE_S and line.rate * (end_s - last - 1) >= MISSING_REQUESTS

@@ -84,14 +84,14 @@ class Impact:
         return any(outage.state is not State.UNTRIED for outage in self.outages.values())
 
     @property
-    def _is_untested(self) -> bool:
+    def is_untested(self) -> bool:
         """Whether the requests show neither an outage nor that anything worked during the fault."""
         return self._is_blackout and not any(outage.longest_s for outage in self.outages.values())
 
     @property
     def outage_s(self) -> float | None:
         """The longest single outage of any name; 0 without one, None if that or its end was not seen."""
-        if self.unrecovered or not self.is_observed or self._is_untested:
+        if self.unrecovered or not self.is_observed or self.is_untested:
             return None
         return round(max(outage.longest_s for outage in self.outages.values()), 4)
 
@@ -104,7 +104,7 @@ class Impact:
     @property
     def recovery_s(self) -> float | None:
         """The time from the fault until every name worked again; 0 without an outage, None if that was not seen."""
-        if self.unrecovered or not self.is_observed or self._is_untested:
+        if self.unrecovered or not self.is_observed or self.is_untested:
             return None
         if self.fault.kind in IN_TURN:
             return self.outage_s

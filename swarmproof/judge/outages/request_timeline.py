@@ -280,7 +280,7 @@ class Timeline:
             stalled = self.histogram(ended, ended + 1).above(limit_us)
             failed = second.failed + second.unknown - max(in_flight - stalled.total, 0)
             # A hang that is dated too early makes the successes before it look like a recovery.
-            ended_s = self.latency._stopped_s(ended, self.end_s) if in_flight else ended + 1
+            ended_s = self.latency.stopped_s(ended, self.end_s) if in_flight else ended + 1
             waited_us = lowest_equivalent_us if in_flight else highest_equivalent_us
             for least_us, took_us in zip(
                 waited_us(stalled.indices).tolist(), highest_equivalent_us(stalled.indices).tolist(), strict=True

@@ -237,7 +237,7 @@ class Surroundings:
 
     def _was_blocked(self, names: Sequence[str], gap: Gap) -> bool:
         evidence = self._latency.evidence
-        blocked_s = evidence._longest_blocked_s
+        blocked_s = evidence.longest_blocked_s
         is_since_then = blocked_s >= RELAPSE_S and abs(self._end_s - blocked_s - gap.after) <= RELAPSE_S + 1
         return is_since_then and names[0] in evidence.heard
 

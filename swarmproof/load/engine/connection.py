@@ -229,7 +229,7 @@ class EngineConnection(Lifecycle):
             self._free(1, now_ns)
             return
         request.tries += 1
-        self.recording._resends(request.name, failure)
+        self.recording.resends(request.name, failure)
         self._backing_off.add(request)
 
         def again() -> None:

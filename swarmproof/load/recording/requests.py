@@ -259,7 +259,7 @@ class Recording:
             user, error = getattr(self._context, "__self__", None), failure.error
             self._environment.events.user_error.fire(user_instance=user, exception=error, tb=error.__traceback__)
 
-    def _resends(self, name: str, failure: BaseException) -> None:
+    def resends(self, name: str, failure: BaseException) -> None:
         """Report that the client repeats a request after this failure, which is then in no statistics."""
         observe_resend(self.operation(name), f"an attempt failed ({failure})")
 

@@ -193,11 +193,11 @@ class LedgerLog(NamedTuple):
         if status == INFO or (detail and status == FAIL):
             self._note(DETAIL, [ref, server_id, attempts, *([cause] if cause else [])])
 
-    def _begin_edit(self, client: int, key: str, values: Values | None) -> int:
-        """Record a change or, without `values`, a deletion. Returns the number for `_end_edit`."""
+    def begin_edit(self, client: int, key: str, values: Values | None) -> int:
+        """Record a change or, without `values`, a deletion. Returns the number for `end_edit`."""
         return self.log.invoke(client, LEDGER, DELETE if values is None else CHANGE, self.name, [key, values])
 
-    def _end_edit(
+    def end_edit(
         self, number: int, key: str, values: Values | None, status: str, request: str = "", *, may_repeat: bool = False
     ) -> None:
         value = [key, values, True] if may_repeat else None

@@ -229,7 +229,7 @@ class Evidence:
     def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
         _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
 
-    def _count_diversion(self, operation: str) -> None:
+    def count_diversion(self, operation: str) -> None:
         _count_bounded(self._diverted, {operation: 1})
 
     def add_blocked(self, place: str, count: int, longest_s: float) -> None:
@@ -238,7 +238,7 @@ class Evidence:
         self.blocked[place] = (before + count, max(before_s, longest_s))
 
     @property
-    def _longest_blocked_s(self) -> float:
+    def longest_blocked_s(self) -> float:
         """The longest time for which a user had been blocked in its script when the load ended; 0 if none was."""
         return max((waited_s for _, waited_s in self.blocked.values()), default=0.0)
 

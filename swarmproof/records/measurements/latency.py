@@ -267,10 +267,10 @@ class LatencyStore:
         for name in sorted(self._waits) if operations is None else operations:
             for at_s, (count, longest_us) in self._waits.get(name, {}).items():
                 waited_s = longest_us / 1e6
-                begin_s = min(self._stopped_s(at_s, end_s) - waited_s, end_s)
+                begin_s = min(self.stopped_s(at_s, end_s) - waited_s, end_s)
                 yield Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
 
-    def _stopped_s(self, second: int, end_s: float) -> float:
+    def stopped_s(self, second: int, end_s: float) -> float:
         """Return by when the users that were stopped in this second had stopped.
 
         With workers or --stop-timeout, that is after `end_s`, the end of the load.

@@ -60,7 +60,7 @@ class FaultRecord:
     deploy: Deploy | None = None
 
     @property
-    def _error_line(self) -> str:
+    def error_line(self) -> str:
         """`error` for use in a sentence. It may have further lines, with events or the end of a log."""
         return "; ".join(filter(None, map(str.strip, self.error.splitlines()))).replace(":; ", ": ")
 

@@ -300,7 +300,7 @@ class LocustFleet:
         used = {one for one in found["ignored"] if one.partition(" ")[0] in self._load.launch.from_settings}
         return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
 
-    def _option_warnings(self) -> list[str]:
+    def option_warnings(self) -> list[str]:
         """A warning for each option that went to `swarmproof run` although the loaded locustfile defines it too."""
         defined = self._found().get("options", ())
         return [goes_to_swarmproof(flag) for flag in self._load.launch.unchecked_flags if flag in defined]

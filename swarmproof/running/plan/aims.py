@@ -28,7 +28,7 @@ class Aims:
         return routes_of(self._targets)
 
     @cached_property
-    def _profiles(self) -> list[TargetProfile]:
+    def profiles(self) -> list[TargetProfile]:
         return [self._profile(table) for table in self._targets]
 
     def _profile(self, table: TargetTable) -> TargetProfile:
@@ -46,7 +46,7 @@ class Aims:
 
     def _resolve(self, spec: FaultSpec) -> ResolvedFault:
         if spec not in self._faults:
-            self._faults[spec] = resolve_fault(spec, self._profiles)
+            self._faults[spec] = resolve_fault(spec, self.profiles)
         return self._faults[spec]
 
     def check_names(self) -> None:
@@ -61,7 +61,7 @@ class Aims:
     def check(self, fault: FaultTable) -> None:
         """Raise FaultMistake if the fault selects nothing, or its targets do not support it."""
         spec = fault.spec()
-        check_applicable(self._resolve(spec), self._profiles)
+        check_applicable(self._resolve(spec), self.profiles)
         if version := spec._version:
             try:
                 for table in self.hit_by(fault):
@@ -81,7 +81,7 @@ class Aims:
     def source_of(self, spec: FaultSpec) -> TargetTable:
         """The target that the option `from` of a checked fault names."""
         source = self._resolve(spec).source
-        return next(table for table, profile in zip(self._targets, self._profiles, strict=True) if profile is source)
+        return next(table for table, profile in zip(self._targets, self.profiles, strict=True) if profile is source)
 
     def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """All targets, with `links` enabled where a fault needs them. The others are spared the cost of a proxy."""

@@ -63,7 +63,7 @@ class Graph:
                 for braces, warning in doubts(text, self._fields) if is_for_program(table.kind, key, text) else ():
                     yield PlacedError(warning, ("target", number, key), braces)
 
-    def _doubts_in_fault(self, text: str, place: Place) -> Iterator[PlacedError]:
+    def doubts_in_fault(self, text: str, place: Place) -> Iterator[PlacedError]:
         """Warnings about what looks like a reference to a missing target, and is passed on."""
         for one in dict.fromkeys(references_in(text, self._fields)):
             if one.target not in self._fields and not is_script_variable(one.target, text):

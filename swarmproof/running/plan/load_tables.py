@@ -119,7 +119,7 @@ class LoadTable(BaseModel):
             raise ValueError("give rate or [[load.stage]], not both")
         if self.schedule() is None and (self.arrivals != "constant" or self.max_lateness is not None):
             raise ValueError("arrivals and max_lateness apply to open-loop load; give it a rate")
-        self._check_options()
+        self.check_options()
         return self
 
     @property
@@ -128,7 +128,7 @@ class LoadTable(BaseModel):
         name = self.locustfile
         return name.isidentifier() and (resources.files("swarmproof") / "locustfiles" / f"{name}.py").is_file()
 
-    def _check_options(self) -> None:
+    def check_options(self) -> None:
         """Raise ValueError for an entry of `options` that another key of this table would override."""
         decided = {"users", "spawn_rate", "locustfile", *(["run_time"] if self.run_time is not None else [])}
         if self.schedule() is not None and self._is_built_in:  # a locustfile may have options of these names

@@ -86,7 +86,7 @@ class _Needs:
     """By target, why it cannot do without namespaces (`required`), or is better off with them (`preferred`)."""
 
     def __init__(self, plan: Plan, *, by_hand: bool) -> None:
-        self._plan, self._faults = plan, plan._resolved_faults()
+        self._plan, self._faults = plan, plan.resolved_faults()
         self.required: dict[str, str] = {}
         self.preferred: dict[str, str] = {}
         for table in plan.target:

@@ -79,8 +79,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
         raise PlanError("arrivals apply to open-loop load; give it a rate with --rate")
     changed = plan.model_copy(update=changes)
     try:
-        changed.load._check_options()
-        changed._check_tolerances()
+        changed.load.check_options()
+        changed.check_tolerances()
         changed.check_memory_limits()
     except ValueError as error:
         raise PlanError(str(error)) from error

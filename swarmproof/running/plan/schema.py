@@ -111,7 +111,7 @@ class Plan(BaseModel):
         """The thresholds, parsed."""
         return [read_limit(left, right) for left, right in self.thresholds.items()]
 
-    def _resolved_faults(self) -> list[ResolvedFault]:
+    def resolved_faults(self) -> list[ResolvedFault]:
         """Each fault with the targets that it selects, in the order of the plan."""
         return [self._services.resolve(spec) for spec in self.faults()]
 
@@ -186,7 +186,7 @@ class Plan(BaseModel):
             if names.count(name) > 1:
                 raise ValueError(f"two targets are called {name!r}; give one of them another `name`")
         self.check_references()
-        self._check_tolerances()
+        self.check_tolerances()
         self.check_memory_limits()
         self._check_commands()
         aims = self._services.aims
@@ -212,7 +212,7 @@ class Plan(BaseModel):
                 graph.references(text, ("fault", number, key))
         return graph.references(self.load.host or "", ("load", "host"))
 
-    def _check_tolerances(self) -> None:
+    def check_tolerances(self) -> None:
         """Raise PlacedError for a tolerance that names a service which the plan does not start."""
         known = {
             name
@@ -372,7 +372,7 @@ def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
     doubts = list(graph._doubts())
     for number, fault in enumerate(plan.fault):
         for key, template in fault._templates():
-            doubts += graph._doubts_in_fault(template, ("fault", number, key))
+            doubts += graph.doubts_in_fault(template, ("fault", number, key))
     plan._warnings = tuple(dict.fromkeys([*expansion.warnings, *(doubt.located(text, where) for doubt in doubts)]))
     return plan
 

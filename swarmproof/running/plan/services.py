@@ -42,4 +42,4 @@ class Services:
     @property
     def wiring(self) -> Mapping[str, Wiring]:
         """By target name, how the plan connects it to the other targets."""
-        return {profile.name: profile.wiring for profile in self.aims._profiles if profile.wiring}
+        return {profile.name: profile.wiring for profile in self.aims.profiles if profile.wiring}

@@ -24,7 +24,7 @@ def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
 
 
 def _of_systems(plan: Plan) -> list[str]:
-    found, faults = [], plan._resolved_faults()
+    found, faults = [], plan.resolved_faults()
     for table in plan.target:
         specs = [fault.spec for fault in reversed(faults) if fault.affects(table.name or table.kind)]
         found += table.warnings({spec.kind: spec.describe() for spec in specs})
@@ -32,7 +32,7 @@ def _of_systems(plan: Plan) -> list[str]:
 
 
 def _idle_pods(plan: Plan) -> list[str]:
-    found, faults = [], plan._resolved_faults()
+    found, faults = [], plan.resolved_faults()
     for table in plan.target:
         name, pods = table.name or table.kind, len(table.member_names)
         if (setting := table._why_uneven()) is None or pods < 2 or not any(one.affects(name) for one in faults):

@@ -104,7 +104,7 @@ class ReadPhase:
         return self._result
 
     @property
-    def _nodes_not_back(self) -> dict[str, list[str]]:
+    def nodes_not_back(self) -> dict[str, list[str]]:
         """The nodes that had not caught up before the final reads, by cluster."""
         return self._late_nodes or {}
 

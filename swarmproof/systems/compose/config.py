@@ -182,7 +182,7 @@ class ComposeTable(TargetTableBase):
             return
         stack = self.build(context)
         try:
-            yield stack._build_for_runs()
+            yield stack.build_for_runs()
         finally:
             stack.stop()
 

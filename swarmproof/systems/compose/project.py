@@ -34,13 +34,13 @@ class Project:
         #: Whether a request may still be in progress at the engine, because its client was killed.
         self.was_interrupted = False
         self.log_path = log_path
-        self._model, self._definition, self._engine, self._guard = model, definition, engine, guard
+        self.model, self._definition, self._engine, self._guard = model, definition, engine, guard
         #: Once the services run, the model is replaced and never changed, since other threads may be reading it.
         self._changing = threading.Lock()
 
     def provide_images(self) -> Iterator[str]:
         """Yields a line before each slow step. A present image is never pulled, since that could move its tag."""
-        services, tried = self._model["services"], set()
+        services, tried = self.model["services"], set()
         for name, image in self._pullable().items():
             if "build" in services[name] and image not in tried and not self._engine.has_image(image):
                 tried.add(image)
@@ -48,7 +48,7 @@ class Project:
                 with suppress(TargetNotStarted):  # as `docker compose up` does, build what no registry has
                     self._pull(name, image, "")
             if "build" in services[name] and self._engine.has_image(image):
-                self._use_image(name, image)
+                self.use_image(name, image)
         for name, entry in services.items():
             if not (image := entry["image"]).startswith(self.name) and not self._engine.has_image(image):
                 problem = f"the image {image} of {name} is missing"
@@ -58,7 +58,7 @@ class Project:
                 self._pull(name, image, f"{problem} and cannot be pulled")
         if built := ", ".join(name for name, entry in services.items() if "build" in entry):
             yield f"building {built}"
-            self._run(f"cannot build {built}", self._model, "build")
+            self._run(f"cannot build {built}", self.model, "build")
 
     def provide_image(self, service: str, image: str) -> Iterator[str]:
         """The same for the image of a service's new version, if it has one."""
@@ -78,13 +78,13 @@ class Project:
         }
 
     def _pull(self, service: str, image: str, failure: str) -> None:
-        only = {key: value for key, value in self._model["services"][service].items() if key == "platform"}
+        only = {key: value for key, value in self.model["services"][service].items() if key == "platform"}
         self._run(failure, {"services": {service: only | {"image": image}}}, "pull", "--quiet")
 
-    def _use_image(self, service: str, image: str) -> None:
+    def use_image(self, service: str, image: str) -> None:
         """Use this image wherever the one that the service builds was meant."""
-        built = self._model["services"][service]["image"]
-        for entry in self._model["services"].values():
+        built = self.model["services"][service]["image"]
+        for entry in self.model["services"].values():
             if entry["image"] == built:
                 entry["image"] = image
                 entry.pop("build", None)
@@ -92,7 +92,7 @@ class Project:
     def _publish(self, service: str, inner: int, protocol: str, port: int) -> None:
         """Publish an inner port on a further port of 127.0.0.1."""
         entry = {"host_ip": LOOPBACK, "published": str(port), "target": inner, "protocol": protocol}
-        self._model["services"][service]["ports"].append(entry)
+        self.model["services"][service]["ports"].append(entry)
 
     def create(self) -> dict[str, str]:
         """Returns the id of each service's container."""
@@ -101,21 +101,21 @@ class Project:
 
     def entry_of(self, service: str) -> Model:
         """Its current settings. They hold secrets."""
-        return dict(self._model["services"][service])
+        return dict(self.model["services"][service])
 
     def recreate(self, service: str, entry: Model) -> str:
         """Replace the service's container by one with these settings, or create it. Returns its id."""
         options = ("--no-start", "--no-deps", "--force-recreate", "--no-build")
         with self._changing:
-            self._model = self._model | {"services": self._model["services"] | {service: entry}}
+            self.model = self.model | {"services": self.model["services"] | {service: entry}}
             self._run(f"cannot create a container for {service}", self._complete_model(), "up", *options, "--", service)
             return self._container_ids()[service]
 
     def forget(self, service: str) -> None:
         """Remove a service that `recreate` has added from the model."""
         with self._changing:
-            others = {name: entry for name, entry in self._model["services"].items() if name != service}
-            self._model = self._model | {"services": others}
+            others = {name: entry for name, entry in self.model["services"].items() if name != service}
+            self.model = self.model | {"services": others}
 
     def _complete_model(self) -> Model:
         """For the commands that create containers. The images must be present."""
@@ -124,7 +124,7 @@ class Project:
         def volumes_of(image: str) -> list[str]:
             return list((self._engine.call("GET", f"/images/{image}/json")["Config"] or {}).get("Volumes") or ())
 
-        return with_named_volumes(self._model, volumes_of)
+        return with_named_volumes(self.model, volumes_of)
 
     def _container_ids(self) -> dict[str, str]:
         found = self._engine.call("GET", "/containers/json", all=True, filters={"label": [f"{RUN_LABEL}={self.name}"]})
@@ -132,12 +132,12 @@ class Project:
 
     def copy_folders(self, labels: Mapping[str, str]) -> None:
         """Through a container that mounts nothing else, and never runs."""
-        image = next(iter(self._model["services"].values()))["image"]
+        image = next(iter(self.model["services"].values()))["image"]
         for number, folder in enumerate(self._definition.copied):
             if not os.path.exists(folder):
                 continue
             name = copy_volume(number)
-            host = {"Binds": [f"{self._model['volumes'][name]['name']}:/{name}:nocopy"], "NetworkMode": "none"}
+            host = {"Binds": [f"{self.model['volumes'][name]['name']}:/{name}:nocopy"], "NetworkMode": "none"}
             options = {"Image": image, "Cmd": ["unused"], "Labels": dict(labels), "HostConfig": host}
             path = f"/containers/{self._engine.call('POST', '/containers/create', options)['Id']}"
             self._engine.call("PUT", f"{path}/archive", self._chunks(folder, name), path_="/")
@@ -145,7 +145,7 @@ class Project:
 
     def start(self, services: list[str]) -> None:
         options = ("--detach", "--no-deps", "--no-recreate", "--no-build")
-        self._run(f"cannot start {', '.join(services)}", self._model, "up", *options, "--", *services)
+        self._run(f"cannot start {', '.join(services)}", self.model, "up", *options, "--", *services)
 
     def check_cancelled(self) -> None:
         if self.cancelled.is_set():
@@ -174,7 +174,7 @@ class Project:
         try:
             command = [*find_compose(), *options, *arguments]
             tree = self._guard.spawn(
-                command, stdin=its_input, output=its_output, env=env, cwd=folder, within=self._guard._without_redirects
+                command, stdin=its_input, output=its_output, env=env, cwd=folder, within=self._guard.without_redirects
             )
         finally:
             os.close(its_input)

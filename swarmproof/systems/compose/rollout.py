@@ -23,7 +23,7 @@ _CPU_LIMITS: Final = ("NanoCpus", "CpuQuota")
 class ComposeRollout(ByRestart):
     def __init__(self, stack: "Stack", members: Sequence[Member], version: Version, site: Site) -> None:
         super().__init__(version, site)
-        self._stack, self._project, self._engine = stack, stack._compose, stack.engine
+        self._stack, self._project, self._engine = stack, stack.compose, stack.engine
         self._members = members
         self._expanded = version.expanded(site.targets)
         self._old = {member: self._project.entry_of(_service_of(member)) for member in members}

@@ -62,9 +62,9 @@ class Stack(Target):
         self.network = ContainerNetwork(self.engine, self.containers, self.labels)
         ports = {instance: member.ports for instance, member in self.instances.items()}
         model = isolate(definition, self.project, self.labels, ports)
-        self._compose = Project(model, definition, self.engine, self.guard, around.nodes_dir / name / LOG_NAME)
+        self.compose = Project(model, definition, self.engine, self.guard, around.nodes_dir / name / LOG_NAME)
         self._since = time.time()
-        arguments = [self.engine.socket_path, self.project, self._compose.log_path.absolute(), self._since]
+        arguments = [self.engine.socket_path, self.project, self.compose.log_path.absolute(), self._since]
         self._cleanup = shlex.join([sys.executable, "-m", cleanup.__name__, *map(str, arguments)])
         self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
         self._exists = False
@@ -82,7 +82,7 @@ class Stack(Target):
             why = obstacle or "it does not start the workers of --expect-workers"
             for route in routing.take_ports(routes, why, self._held_ports):
                 service = self._definition.services[route.service].instances[route.instance]
-                self._compose._publish(service, route.inner, route.protocol, route.port)
+                self.compose._publish(service, route.inner, route.protocol, route.port)
         self.guard._environment |= routing.proxy_exceptions()
         for line in routing.describe(routes):
             self._around.say(line)
@@ -90,14 +90,14 @@ class Stack(Target):
     def _routed_addresses(self) -> list[str]:
         return [f"tcp://{one.host or LOOPBACK}:{one.port}" for one in self._routes[:_MAX_ADDRESSES] if one.instance]
 
-    def _build_for_runs(self) -> dict[str, str]:
+    def build_for_runs(self) -> dict[str, str]:
         """Only provide the images, until `stop`. Returns the environment with which runs use them."""
         self._claim()
-        for line in self._compose.provide_images():
+        for line in self.compose.provide_images():
             self._around.say(line)
         services = self._definition.model["services"]
         built = [name for name, entry in services.items() if "build" in entry]
-        images = {name: self._compose._model["services"][name]["image"] for name in built}
+        images = {name: self.compose.model["services"][name]["image"] for name in built}
         return {self._images_variable: json.dumps(images)}
 
     def _split_folders(self) -> list[str]:
@@ -126,7 +126,7 @@ class Stack(Target):
                 raise
 
     def cancel_start(self) -> None:
-        self._compose.cancelled.set()
+        self.compose.cancelled.set()
 
     def stop(self) -> None:
         self.cancel_start()
@@ -138,8 +138,8 @@ class Stack(Target):
                     steps.callback(step)
 
     def _remove(self) -> None:
-        cleanup.remove_project(self.engine, self.project, cleanup.QUIET_S if self._compose.was_interrupted else 0.0)
-        cleanup.remove_build_steps(self.engine, self._compose.log_path, self._since)
+        cleanup.remove_project(self.engine, self.project, cleanup.QUIET_S if self.compose.was_interrupted else 0.0)
+        cleanup.remove_build_steps(self.engine, self.compose.log_path, self._since)
         self._exists = False
         self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT, wanted=False)
         for container in self.containers.values():
@@ -152,16 +152,16 @@ class Stack(Target):
 
     def _create(self) -> None:
         for service, image in json.loads(os.environ.get(self._images_variable, "{}")).items():
-            self._compose._use_image(service, image)
-        for line in self._compose.provide_images():
+            self.compose.use_image(service, image)
+        for line in self.compose.provide_images():
             self._around.say(line)
-        ids = self._compose.create()
+        ids = self.compose.create()
         for name, member in self.instances.items():
             member.process.adopt(ids[member.service.instances[name]])
-        self._compose.copy_folders(self.labels)
+        self.compose.copy_folders(self.labels)
 
     def _start_containers(self) -> None:
-        startup = Startup(self.instances, self._definition.services, self._compose, self._around.say)
+        startup = Startup(self.instances, self._definition.services, self.compose, self._around.say)
         startup.run()
         self._failed = startup.failed
         for name, member in self.instances.items():

@@ -88,7 +88,7 @@ class Entrances:
             if selector and selector.items() <= pod.labels.items() and len(seen) < _MAX_OWNERS:
                 seen[f"{owners[0]['kind']}/{owners[0]['name']}" if owners else pod.name] = body
 
-    def _compare_selectors(self) -> None:
+    def compare_selectors(self) -> None:
         """Errors: TargetError."""
         now = self._by_name("services")
         before = self._services or {}

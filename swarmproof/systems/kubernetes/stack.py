@@ -267,7 +267,7 @@ class Stack(Target):
                 if watch.resource != "events":
                     watch.confirm(_CONFIRM_WITHIN_S)
             if not problems:
-                self.entrances._compare_selectors()
+                self.entrances.compare_selectors()
         except TargetError as error:
             problems.append(str(error))
         found = [one for workload in workloads for one in workload.incidents.observations(load_start_ns, load_end_ns)]

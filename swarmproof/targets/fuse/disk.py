@@ -136,11 +136,11 @@ class Disk:
     def counts(self) -> Counts:
         return Counts(**self._ask("counts"))
 
-    def _hit(self) -> tuple[Path, ...]:
-        """The first files and folders whose calls were refused or slowed since `_forget_hits`."""
+    def hit(self) -> tuple[Path, ...]:
+        """The first files and folders whose calls were refused or slowed since `forget_hits`."""
         return _paths_in(self._ask("hit")["paths"])
 
-    def _forget_hits(self) -> None:
+    def forget_hits(self) -> None:
         self._ask("forget")
 
     def is_healthy(self) -> bool:

@@ -201,7 +201,7 @@ class Guard:
     # Internals.
 
     @contextlib.contextmanager
-    def _without_redirects(self) -> Iterator[None]:
+    def without_redirects(self) -> Iterator[None]:
         """As `within` of `spawn`: the process reaches the machine's real ports."""
         self._is_redirecting = False
         try:

@@ -48,13 +48,13 @@ class Laboratory:
     def __init__(self, cluster: ClusterTarget, link_control: LinkControl, directory: Path) -> None:
         self.cluster = cluster
         self.link_control = link_control
-        self._directory = directory
+        self.directory = directory
         self._runs = 0
 
     def harness(self) -> Harness:
         self._runs += 1
         return Harness(
-            [self.cluster], RunDirectory.create(self._directory, f"run{self._runs}"), link_control=self.link_control
+            [self.cluster], RunDirectory.create(self.directory, f"run{self._runs}"), link_control=self.link_control
         )
 
     def do(self, text: str, harness: Harness | None = None, *, until_replaced: bool = False) -> FaultRecord:

@@ -284,7 +284,7 @@ def test_what_cannot_work_is_refused_before_the_run(targets: str, fault: str) ->
 
 def test_all_leaves_out_an_external_target_which_namespaces_could_not_reach() -> None:
     plan = planned(EXTERNAL + APP, "kill all", "link app loss=5%")
-    assert [one.name for one in plan._resolved_faults()[0].targets] == ["app"]
+    assert [one.name for one in plan.resolved_faults()[0].targets] == ["app"]
     with pytest.raises(PlanError, match="payments"):
         choose_network(plan, probe=lambda: None)
 

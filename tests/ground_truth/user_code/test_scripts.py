@@ -64,7 +64,7 @@ class Server(ThreadingHTTPServer):
 
 class Runs:
     def __init__(self, server: Server, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.log, self._directory, self._monkeypatch = server.log, directory, monkeypatch
+        self.log, self.directory, self._monkeypatch = server.log, directory, monkeypatch
         self._host = f"http://127.0.0.1:{server.server_port}"
 
     def __call__(
@@ -73,7 +73,7 @@ class Runs:
         self._monkeypatch.setenv("CASE", case)
         self._monkeypatch.setenv("PATHS", paths)
         options = ("--host", self._host, "--threshold", "fail_ratio < 1%", *options)
-        return run_locust(scenario, self._directory, *options, users=3 if paths else 1, seconds=seconds)
+        return run_locust(scenario, self.directory, *options, users=3 if paths else 1, seconds=seconds)
 
 
 @pytest.fixture

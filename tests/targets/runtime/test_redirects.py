@@ -107,7 +107,7 @@ def test_other_traffic_is_left_alone(ports, why):
     made = ports(protocol="udp" if why == "protocol" else "tcp")
     if why == "port":
         made.guard._redirects[0] = made.guard._redirects[0]._replace(port=1)
-    within = made.guard._without_redirects if why == "exempt" else nullcontext
+    within = made.guard.without_redirects if why == "exempt" else nullcontext
     assert made.python("socket.create_connection(('127.0.0.1', port), 5)", within=within).wait(30) == 0
     assert made.reached() == ["real"]
 

@@ -165,7 +165,7 @@ class Lane:
     def hold(self, stream: Stream) -> None:
         stream.timeout_s = self.terms.network_timeout_s
         stream.on_flow = self.session.let_flow
-        if stream._is_held:  # it filled up before its task went on
+        if stream.is_held:  # it filled up before its task went on
             self.session.let_flow(False)
 
     def drop(self) -> None:

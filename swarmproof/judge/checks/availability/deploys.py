@@ -39,7 +39,7 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     if deploy is None or not fault.took_effect or not (deploy.changes or deploy.phase(MIGRATION)):
         return None
     if fault.error:
-        return Coverage(f"is a deploy that was not completed: {fault._error_line}")
+        return Coverage(f"is a deploy that was not completed: {fault.error_line}")
     load_end_ns = case.info.load.end_ns or (case.latency and case.latency.end_ns) or 0
     end_ns = deploy.end_ns([one.deploy for one in case.faults], load_end_ns)
     period = deploy.rolled_out(end_ns)
@@ -151,4 +151,4 @@ def _doubts(case: Case, fault: FaultRecord, deploy: Deploy, period: Period, leve
         return [f"{what}: {_ONLY_IDLE}"]
     if old := [one.name for one in deploy.running_at(period[0]) if not one.is_new]:
         return [f"{what}: {name_some(old, _NAMES_SHOWN)} kept the old one"]
-    return [] if case.clients._is_on_the_way(fault) else [f"{what}: its traffic could not be observed"]
+    return [] if case.clients.is_on_the_way(fault) else [f"{what}: its traffic could not be observed"]

@@ -80,7 +80,7 @@ def check(case: Case) -> Check:
             gaps.append(f"{_title(case, fault)} {gap}")
         if fault.took_effect and fault.error:  # the system that was judged was not whole
             detail["error"] = fault.error
-            text = f"{_title(case, fault)} was not healed as planned: {fault._error_line}"
+            text = f"{_title(case, fault)} was not healed as planned: {fault.error_line}"
             unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
@@ -156,7 +156,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         "observed": fault.observed,
     }
     if not fault.took_effect:
-        return f"did not take effect{': ' + fault._error_line if fault.error else ''}", detail
+        return f"did not take effect{': ' + fault.error_line if fault.error else ''}", detail
     if fault.figures.get(FILES_ELSEWHERE):
         advice = "keep such files in the data folder, or log to standard output"
         return f"did not reach all files ({fault.observed}); {advice}", detail

@@ -208,7 +208,7 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
         return f"{_listed(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])
     if not worst["outage_s"]:
-        if impacts[-1].is_observed and any(impact._is_untested for impact in impacts):
+        if impacts[-1].is_observed and any(impact.is_untested for impact in impacts):
             return "outage not measured: no request succeeded during a fault"
         return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
     bound = "" if all(impact.is_exact for impact in impacts) else "up to "

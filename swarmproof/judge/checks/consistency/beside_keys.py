@@ -21,9 +21,9 @@ def checks(case: Case, workload: str | None = None) -> list[Check]:
     """`workload`: one of `case.workloads`, but not the keys; by default all of those."""
     if workload is None:
         return [check for one in case.workloads if one != KEYS for check in checks(case, one)]
-    if workload not in case._workload_checks:
-        case._workload_checks[workload] = _run_checker(case, workload)
-    return list(case._workload_checks[workload])
+    if workload not in case.workload_checks:
+        case.workload_checks[workload] = _run_checker(case, workload)
+    return list(case.workload_checks[workload])
 
 
 def _run_checker(case: Case, workload: str) -> list[Check]:
@@ -36,7 +36,7 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
         start_ns=case.start_ns,
         outdated=case.read_back.outdated,
         _is_stated=bool(case.stated),
-        _why_outdated=case.read_back._late_leaders,
+        _why_outdated=case.read_back.late_leaders,
         without_setup_ns=case.without_setup_ns,
     )
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]

@@ -83,7 +83,7 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
     late, outdated = case.late_replicas
     if outdated and (absent := lost_writes(history, case.linearizability.lineage)):
         why = f"{', '.join(late)} had not caught up with the others before the final reads, which"
-        if leaders := case.read_back._late_leaders:
+        if leaders := case.read_back.late_leaders:
             why = f"{leaders}; the final reads"
         reason = (
             f"{why} lack "

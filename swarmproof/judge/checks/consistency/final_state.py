@@ -43,7 +43,7 @@ def check(case: Case) -> Check | None:
     for workload in (name for name in reads if name not in case.read_back.shared):
         found += _compare(case, workload, reads[workload])
     if any(not is_declared(name) for name in case.workloads):
-        gaps = filter(None, [case.read_back.why_incomplete, *case.read_back._late_sentences])
+        gaps = filter(None, [case.read_back.why_incomplete, *case.read_back.late_sentences])
         found += [Observation(INCOMPLETE_FINAL_STATE, "", text) for text in gaps]
     if not found:
         return None

@@ -57,7 +57,7 @@ def why_undecided(case: Measured, limit: Limit) -> str:
     # The request that such a user waits for has no name yet; it is not one of our own clients'.
     if store.evidence.blocked and (not wanted or wanted in store.evidence.heard):
         # The waits are lower bounds, but one that is far below the limit is an ordinary slow request.
-        longest_s = store.evidence._longest_blocked_s
+        longest_s = store.evidence.longest_blocked_s
         if longest_s + BLOCKED_AFTER_S > limit.value:
             return blocked_text(store.evidence)
     # A waiting user sends nothing more, so a hang adds one sample per user, however long it lasts. It is weighed by

@@ -107,7 +107,7 @@ class Limit:
         return self.metric == RECOVERY or self.phase is not None
 
     @property
-    def _is_upper(self) -> bool:
+    def is_upper(self) -> bool:
         return self.sign in ("<", "<=")
 
     def holds(self, measured: float) -> bool:
@@ -120,7 +120,7 @@ class Limit:
 
     def worst(self, measured: Sequence[float]) -> float:
         """The one of several that is nearest to missing the limit, or furthest beyond it."""
-        return max(measured) if self._is_upper else min(measured)
+        return max(measured) if self.is_upper else min(measured)
 
     def show(self, measured: float, store: LatencyStore | None = None) -> str:
         """Describe the measured value beside the limit. `store` shows what its name refers to."""
@@ -393,8 +393,8 @@ def metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limi
 
 
 def _measure_metric(values: Values, limit: Limit, length_s: float) -> float | None:
-    found = metric_figure(values, limit.metric, length_s, is_upper_limit=limit._is_upper)
-    if found is None and limit._is_upper and limit.metric not in NOT_TIMES:
+    found = metric_figure(values, limit.metric, length_s, is_upper_limit=limit.is_upper)
+    if found is None and limit.is_upper and limit.metric not in NOT_TIMES:
         # Without a complete block, the others can still miss a limit, but they cannot meet it.
         slow = values.incomplete.above(limit.value)
         return slow.figure(PERCENTILES.get(limit.metric, limit.metric)) if slow.count else None

@@ -53,7 +53,7 @@ def evaluate_memory(case: "Case", limit: Limit) -> MemoryResult:
         return MemoryResult(None, None, f"{limit.left} is unknown: {why}")
     peak_bytes = limit.worst([instance.peak_bytes for instance in instances])
     holds = limit.holds(peak_bytes)
-    if holds == limit._is_upper or not peak_bytes:
+    if holds == limit.is_upper or not peak_bytes:
         for instance in instances:
             if instance.gap_s or not instance.peak_bytes:
                 when = f"for {instance.gap_s:.0f} s of" if instance.peak_bytes else "during"

@@ -16,7 +16,7 @@ WHY_MISSING: Final = "because requests or streams failed, had no further event o
 def why_streams_are_missing(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch]) -> str:
     """Return why the limit is unknown; "" if it holds even with every missing value counted as too long."""
     info = find_metric(store, limit.operation)
-    if info is None or not limit._is_upper or limit.metric not in (*PERCENTILES, "mean", "max"):
+    if info is None or not limit.is_upper or limit.metric not in (*PERCENTILES, "mean", "max"):
         return ""
     missing = missing_values(store, info.name, limit.value)
     windows = (

@@ -119,7 +119,7 @@ def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
     """Return why a limit is neither passed nor missed, whatever its measured value says; "" if it is decided."""
     if holds and limit.metric == RECOVERY:
         return _why_recovery_is_unknown(case, limit)
-    if limit.metric == RECOVERY and limit._is_upper:
+    if limit.metric == RECOVERY and limit.is_upper:
         from swarmproof.judge.checks.availability.outages import why_script_may_miss
 
         return why_script_may_miss(case, limit.holds)
@@ -186,7 +186,7 @@ def _name_note(case: "Case", limit: Limit) -> str:
 
 def _cut_short(case: "Case", limit: Limit) -> str:
     """Say that a time may be too low, if enough requests failed to affect it. The records lack the cause."""
-    if not limit._is_upper or limit.metric in (*NOT_TIMES, "min") or (samples := _samples(case, limit)) is None:
+    if not limit.is_upper or limit.metric in (*NOT_TIMES, "min") or (samples := _samples(case, limit)) is None:
         return ""
     store, stretches = samples
     if find_metric(store, limit.operation):
@@ -215,7 +215,7 @@ def _incomplete(case: "Case", limit: Limit) -> str:
     if info is None or (samples := _samples(case, limit)) is None:
         return ""
     values = samples[0].metrics.values(info.name, samples[1])
-    is_late = limit._is_upper and limit.metric != "rate" and values.incomplete.maximum > limit.value
+    is_late = limit.is_upper and limit.metric != "rate" and values.incomplete.maximum > limit.value
     if not values.failed and not (values.unfinished and (is_late or not values.complete.count)):
         return ""
     return f" ({values.complete.count} blocks completed, {values.failed} failed, {values.unfinished} unfinished)"

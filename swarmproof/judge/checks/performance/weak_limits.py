@@ -44,7 +44,7 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
         return f"{_CERTAIN}: every possible value passes"
     if limit.metric in RATIOS:
         name = find_operation(store.operations(), limit.operation) if limit.operation else None
-        if not info and limit._is_upper and store._untimed(name) and not store._timed(name).total:
+        if not info and limit.is_upper and store._untimed(name) and not store._timed(name).total:
             return "counts only events without a response time, which do not show that the server answered"
         is_bare_one = allows_any_share(limit) and limit.unit is None
         return "is missed only by a share of 100%; for one per cent write 1%" if is_bare_one else ""

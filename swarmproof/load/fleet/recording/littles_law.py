@@ -65,7 +65,7 @@ class LittlesLaw:
         `think_ns` is the total think time since the run began. Once the users have been told to stop, pass 0 for
         `users` and the time of the stop for `now_ns`.
         """
-        if users and users == self._users and not recorder._has_background_calls:
+        if users and users == self._users and not recorder.has_background_calls:
             spent_us = (now_ns - self._since_ns) / NS_PER_US
             count, response_us = self._gathered
             self._sums += lanes * spent_us, response_us, (think_ns - self._think_ns) / NS_PER_US, spent_us, count

@@ -88,7 +88,7 @@ class OthersRequests:
         if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
             recorder.evidence.refused[shortage] += 1
         if not exception and response is not None and was_diverted(url or name, response):
-            recorder.evidence._count_diversion(operation)
+            recorder.evidence.count_diversion(operation)
         record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), FAILED if exception else OK)
 
 

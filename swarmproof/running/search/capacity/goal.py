@@ -122,7 +122,7 @@ def _is_on_a_number(limit: Limit) -> bool:
     """Whether the limit can only be meant for a metric that is not a time, such as `mean{tokens per second} > 20`."""
     if limit.operation is None or limit.unit is not None or limit.metric.endswith(("rate", "_ratio")):
         return False
-    return not limit._is_upper or limit.operation.startswith(METRIC_PREFIX)
+    return not limit.is_upper or limit.operation.startswith(METRIC_PREFIX)
 
 
 def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tuple[Limit, ...], list[str]]:
@@ -135,7 +135,7 @@ def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tupl
             if limit in typed:
                 raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
             notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
-        if not limit.needs_a_fault and limit.metric not in ("rate", MEMORY) and (limit._is_upper or is_number):
+        if not limit.needs_a_fault and limit.metric not in ("rate", MEMORY) and (limit.is_upper or is_number):
             if why := why_merged(limit.operation):
                 raise PlanError(f"the threshold '{limit}' can never pass: {why}")
             limits.append(limit)

@@ -127,7 +127,7 @@ class Proof:
             with contextlib.suppress(Exception):
                 reader.answers.clear()
                 snapshot = self._read(reader, without_ids := [write._replace(server_id=None) for write in writes])
-                reader._ignores_ids = self._accept(reader, without_ids, snapshot)
+                reader.ignores_ids = self._accept(reader, without_ids, snapshot)
         return is_done or reader.is_proved
 
     def _try(self, reader: Reader, writes: list[Write]) -> bool:
@@ -157,7 +157,7 @@ class Proof:
                     for field, token in fields_of(one.values)
                     if digest_of(shown.get(field, "")) == digest_of(token)
                 )
-                reader._proved_fields.update(same)
+                reader.proved_fields.update(same)
             LedgerLog(self._log, name).proof(write.ref)
             self._phase.say(f"ledger {name}: the reader found an acknowledged write")
         return reader.is_proved

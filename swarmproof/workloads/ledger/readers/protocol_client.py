@@ -47,7 +47,7 @@ class _ReaderRecording(Recording):
     def _ignore(self, *_: Any, **__: Any) -> None:
         pass
 
-    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = note_listening = _resends = (
+    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = note_listening = resends = (
         _ignore
     )
 

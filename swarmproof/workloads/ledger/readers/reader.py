@@ -89,7 +89,7 @@ class Reader:
         self.origin = origin.name
         self.is_proved = False
         #: Its lookup finds refs, although the writes have ids.
-        self._ignores_ids = False
+        self.ignores_ids = False
         #: Values that were listed before the users started.
         self.baseline: set[str] = set()
         #: How many rows that were, if the whole list was read in time.
@@ -104,7 +104,7 @@ class Reader:
         self.usual_redirects: set[str] = set()
         #: The fields that the users have written, and those that the proof has read as they were written.
         self._fields: set[str] = set()
-        self._proved_fields: set[str] = set()
+        self.proved_fields: set[str] = set()
         self._listener = (
             Listener(ledger._readers["listen"], ledger, environment) if "listen" in ledger._readers else None
         )

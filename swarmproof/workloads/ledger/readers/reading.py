@@ -70,7 +70,7 @@ class FinalRead:
             writes = self._edits.applied_to(writes)
         self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
         self._writes = writes
-        if reader._ignores_ids:
+        if reader.ignores_ids:
             self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(writes)}.values())[::-1]
         self.snapshot = Snapshot()
         self.error = ""
@@ -267,9 +267,9 @@ class FinalRead:
             unmatched=None if how.lookup else snapshot.foreign_rows,
             has_baseline=old_rows is not None,
             late=() if series.vanished else self._lateness.findings(snapshot.has),  # a stale copy proves no delay
-            ignores_ids=self.reader._ignores_ids,
+            ignores_ids=self.reader.ignores_ids,
             has_values=self.reader.ledger._has_values,
-            proved_fields=sorted(self.reader._proved_fields),
+            proved_fields=sorted(self.reader.proved_fields),
             listed_before=[one.ref for one in self._edits.adopted if one.ref in self.reader.baseline],
             reverted=_counted(self._values.reverted),
             reconnections=self.reader._listener.reconnections if self.reader._listener else None,
@@ -357,7 +357,7 @@ class LedgerFinalReader(FinalReader):
         return list(cls.ledgers)
 
     @classmethod
-    def _log_of(cls, name: str) -> LedgerLog | None:
+    def log_of(cls, name: str) -> LedgerLog | None:
         return LedgerLog(cls._open_log, name) if cls._open_log else None
 
     def read(self) -> None:

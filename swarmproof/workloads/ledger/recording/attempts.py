@@ -72,7 +72,7 @@ class Attempt:
     #: The body of a response that our client reads as it arrives.
     _stream: Any = field(default=None, repr=False)
 
-    def _note_cut(self) -> None:
+    def note_cut(self) -> None:
         """The response broke off. A streaming server sends its status before it does the work, but 201 means done."""
         self.failed |= self.is_2xx and self.status != 201
 
@@ -103,7 +103,7 @@ class Attempt:
             return ""
         return redact(re.split(r"[;,\s]", path)[0])[:_MAX_SHOWN_PATH]
 
-    def _is_continued_by(self, method: str, path: str) -> bool:
+    def is_continued_by(self, method: str, path: str) -> bool:
         """Return whether a request repeats this one, as its response demanded."""
         if self.status not in REPEATING or not self.location or method != self.method:
             return False

@@ -43,9 +43,7 @@ class Scope:
         attempt = Attempt(method.upper(), path, len(self.blocks), query=query)
         latest = self.attempts[-_HOPS_SEARCHED:]
         for earlier in reversed(latest):
-            if earlier._is_continued_by(attempt.method, path) and all(
-                one.previous_hop is not earlier for one in latest
-            ):
+            if earlier.is_continued_by(attempt.method, path) and all(one.previous_hop is not earlier for one in latest):
                 attempt.previous_hop = earlier
                 break
         self.search(attempt, url, *content)

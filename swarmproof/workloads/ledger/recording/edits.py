@@ -33,7 +33,7 @@ class Edit(Write):
         return self._writer.key_text("a ref or id", given)
 
     def _log_begin(self, log: LedgerLog, client: int) -> int:
-        return log._begin_edit(client, self._ref, self._values)
+        return log.begin_edit(client, self._ref, self._values)
 
     def _log_end(
         self, log: LedgerLog, status: str, request: str, writing: Sequence[Attempt], raised: type[BaseException] | None
@@ -41,7 +41,7 @@ class Edit(Write):
         assert self._number is not None
         statuses = self._statuses
         is_open = (not (statuses.acknowledges(one) or statuses.refuses(one)) for one in writing)
-        log._end_edit(self._number, self._ref, self._values, status, request, may_repeat=status == OK and any(is_open))
+        log.end_edit(self._number, self._ref, self._values, status, request, may_repeat=status == OK and any(is_open))
 
     def _retract(self) -> None:
         self._usual.unobserved = OTHER_THREAD

@@ -80,7 +80,7 @@ def _noting_cut(response: Any) -> Iterator[None]:
         yield
     except Exception:
         if attempt := getattr(response, _ATTEMPT, None):
-            attempt._note_cut()
+            attempt.note_cut()
         raise
 
 

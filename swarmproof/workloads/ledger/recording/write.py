@@ -238,7 +238,7 @@ class Write:
         block.close()
         for attempt in block.attempts:
             if attempt._stream is not None and attempt._stream.failure is not None:
-                attempt._note_cut()
+                attempt.note_cut()
         block.attempts = join_hops(block.attempts)
         writing = self._writing(block)
         self._has_only_read = (
