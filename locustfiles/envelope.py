@@ -5,7 +5,7 @@ locust -f locustfiles/envelope.py --headless -u 20 -r 20 -t 10s --host tcp://127
 
 from locust import constant, task
 
-from swarmproof.users.envelope.user import EnvelopeUser
+from swarmproof import EnvelopeUser
 
 
 class Echo(EnvelopeUser):

@@ -5,8 +5,8 @@ locust -f locustfiles/f00d.py --headless -u 20 -r 20 -t 10s --host tcp://127.0.0
 
 from locust import constant, task
 
+from swarmproof import F00DUser
 from swarmproof.users.f00d import report as f00d_report  # noqa: F401  (--f00d-metrics-port, --performance-report)
-from swarmproof.users.f00d.user import F00DUser
 
 
 class Device(F00DUser):

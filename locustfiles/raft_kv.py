@@ -9,9 +9,9 @@ from typing import Any
 
 from locust import constant
 
+from swarmproof import RaftKvUser
 from swarmproof.load import options
 from swarmproof.users.kv.mix import DEFAULT_MIX, parse_mix, tasks_of
-from swarmproof.users.kv.raft import RaftKvUser
 
 
 class RaftKv(RaftKvUser):

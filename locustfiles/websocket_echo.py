@@ -5,7 +5,7 @@ locust -f locustfiles/websocket_echo.py --headless -u 20 -r 20 -t 10s --host ws:
 
 from locust import constant, task
 
-from swarmproof.users.websocket.echo import WebSocketEchoUser
+from swarmproof import WebSocketEchoUser
 
 
 class WebSocketEcho(WebSocketEchoUser):

@@ -5,7 +5,7 @@ locust -f locustfiles/websocket_rpc.py --headless -u 20 -r 20 -t 10s --host ws:/
 
 from locust import constant, task
 
-from swarmproof.users.websocket.rpc import WebSocketRpcUser
+from swarmproof import WebSocketRpcUser
 
 
 class WebSocketRpc(WebSocketRpcUser):

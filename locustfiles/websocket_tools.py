@@ -9,7 +9,7 @@ import random
 
 from locust import constant, task
 
-from swarmproof.users.websocket.tools import WebSocketToolsUser
+from swarmproof import WebSocketToolsUser
 
 # The reference server streams text of at most 64 Ki characters; the client adds some of its own.
 MAX_CHUNK_CHARS = 60_000
