@@ -25,7 +25,7 @@ help:
 	@echo "make test-truth   run the tests marked truth: verdicts and counts of simulated runs against the simulation's log"
 	@echo "make release-check   as root, run every CI job on HEAD and print one table (hours; it resumes; ONLY='run soak' selects jobs)"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
-	@echo "make lint   ruff, mypy --strict, import layers"
+	@echo "make lint   ruff, mypy --strict, import layers, private names"
 	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"
 	@echo "make soak-truth   compare verdicts and counts with the log of a misbehaving server: every case, offline and end to end"
 	@echo "make soak-judge   compare the judge with exhaustive ones on HISTORIES=100000 random histories of each model"
@@ -95,6 +95,7 @@ lint: setup
 	@$(BIN)/mypy
 	@$(BIN)/mypy examples/shop
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
+	@$(BIN)/python -m scripts.privacy
 
 soak: setup
 	@$(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2

@@ -1,8 +1,8 @@
 """Run every job in .ci/ on a clone of HEAD, and print one table.
 
 Results are kept in build/release-check/ for each state of the source, so the same command continues where it ended and
-repeats only what failed; tests/support/resume.py does that within a job. Only the standard library is imported: each job makes
-its own environment.
+repeats only what failed; tests/support/resume.py does that within a job. Only the standard library is imported: each
+job makes its own environment.
 """
 
 import argparse

@@ -96,7 +96,10 @@ class Claimed:
 
 @dataclass(frozen=True, slots=True)
 class Ruling:
-    """An observation with its effect: "invalid", "unknown", "noted" or "explained". See `judge.observations.accounting`."""
+    """An observation with its effect: "invalid", "unknown", "noted" or "explained".
+
+    See `judge.observations.accounting`.
+    """
 
     kind: str
     subject: str

@@ -177,7 +177,8 @@ class Target(ABC):
     _members: Sequence[Member]
     #: Where faults can impair its packets; None on loopback.
     packet_network: PacketNetwork | None = None
-    #: The remedies that the store's documentation recommends, by finding (`swarmproof.targets.stores.advice` has the names).
+    #: The remedies that the store's documentation recommends, by finding (`swarmproof.targets.stores.advice` has the
+    #: names).
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
     words: ClassVar[Mapping[str, str]] = {}

@@ -1,4 +1,7 @@
-"""A client that expects exactly one matching ECHO per envelope. Failures are named as in `records.measurements.violations`."""
+"""A client that expects exactly one matching ECHO per envelope.
+
+Failures are named as in `records.measurements.violations`.
+"""
 
 import contextlib
 import secrets

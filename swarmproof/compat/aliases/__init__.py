@@ -1,7 +1,7 @@
 """Released names that were moved or renamed. `swarmproof.compat.import_hook` does the same for whole modules.
 
-The import hook in `swarmproof.compat.import_hook` adds the aliases of a module when it has been executed. Type checkers do not
-see them, so new code cannot come to depend on them.
+The import hook in `swarmproof.compat.import_hook` adds the aliases of a module when it has been executed. Type checkers
+do not see them, so new code cannot come to depend on them.
 """
 
 import functools

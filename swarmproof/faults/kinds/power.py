@@ -1,6 +1,7 @@
 """Power failure: kills all victims at the same moment, and discards their unsynced writes.
 
-SIGKILL alone loses nothing, because the page cache survives it. So the data is on a virtual disk (swarmproof/targets/fuse).
+SIGKILL alone loses nothing, because the page cache survives it. So the data is on a virtual disk
+(swarmproof/targets/fuse).
 """
 
 import signal

@@ -1,7 +1,7 @@
 """Faults of a node's disk while the node runs: full, broken, slow.
 
-The node's data is on a virtual disk that fails or delays calls (swarmproof/targets/fuse). Nodes with the DISK_FAULT_FILE
-capability need none: they read a control file and fail their own calls.
+The node's data is on a virtual disk that fails or delays calls (swarmproof/targets/fuse). Nodes with the
+DISK_FAULT_FILE capability need none: they read a control file and fail their own calls.
 """
 
 import re

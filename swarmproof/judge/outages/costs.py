@@ -1,7 +1,8 @@
 """outages.csv: what each fault cost the clients, and min / median / max over the faults of a run.
 
-The outages and recovery times are those of `swarmproof.judge.outages.impact`. The other figures are measured on the combined
-timeline of the target's clients, until they have recovered or the next fault comes. An unknown figure is an empty cell.
+The outages and recovery times are those of `swarmproof.judge.outages.impact`. The other figures are measured on the
+combined timeline of the target's clients, until they have recovered or the next fault comes. An unknown figure is an
+empty cell.
 """
 
 import statistics

@@ -1,6 +1,7 @@
 """The hot path of a load generator: times go into histograms, and these into the process's file.
 
-`take` gives a *delta*, plain data that can be sent or written; `swarmproof.records.measurements.latency` adds deltas up.
+`take` gives a *delta*, plain data that can be sent or written; `swarmproof.records.measurements.latency` adds deltas
+up.
 """
 
 import time

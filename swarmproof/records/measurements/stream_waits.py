@@ -1,6 +1,7 @@
 """The part of `Evidence` that concerns streams: how long they waited for data, and which of their times are missing.
 
-`StreamLife` writes it. `swarmproof.judge.outages.stalls` finds stalls in it, and `stream_limits` the undecided thresholds.
+`StreamLife` writes it. `swarmproof.judge.outages.stalls` finds stalls in it, and `stream_limits` the undecided
+thresholds.
 """
 
 import math

@@ -1,4 +1,6 @@
-"""Abnormal things that a run observed. `swarmproof.judge.observations.rules` decides what each kind means for the verdict.
+"""Abnormal things that a run observed.
+
+`swarmproof.judge.observations.rules` decides what each kind means for the verdict.
 
 Whoever notices one reports it in one of three ways:
 

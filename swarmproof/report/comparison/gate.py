@@ -2,8 +2,8 @@
 
 A limit fails when the whole run is beyond it, unless noise explains the excess. Noise is measured in the base alone: an
 outage in the run is a regression, however good the rest of that run was. A smaller excess fails too when the run's
-stretches rank clearly beyond those of the base (`swarmproof.report.comparison.variation`). An excess that is not confirmed passes
-only if the stretches show it to be noise; otherwise it is unknown.
+stretches rank clearly beyond those of the base (`swarmproof.report.comparison.variation`). An excess that is not
+confirmed passes only if the stretches show it to be noise; otherwise it is unknown.
 
 No limit passes on a run that is invalid or unproven, or on figures that its failures may have flattered.
 """

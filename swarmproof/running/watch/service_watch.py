@@ -1,8 +1,8 @@
 """Follows the exits and the health of all services during one test, and checks each of them at its end.
 
 During the load it only reads the process table and what the container engine has found, so it sends nothing to a
-service. Readiness probes come after the final reads, when the traffic has been saved. `judge.checks.availability.services` applies
-the recovery deadline.
+service. Readiness probes come after the final reads, when the traffic has been saved.
+`judge.checks.availability.services` applies the recovery deadline.
 """
 
 import threading

@@ -47,7 +47,10 @@ class RestartPolicy(NamedTuple):
 
 
 class Container:
-    """`targets.runtime.process.ChildProcess` documents the members of `Node`. Compose creates it; `adopt` takes it over."""
+    """`targets.runtime.process.ChildProcess` documents the members of `Node`.
+
+    Compose creates it; `adopt` takes it over.
+    """
 
     def __init__(self, name: str, engine: Engine, directory: Path, policy: RestartPolicy) -> None:
         self.name, self.engine, self.directory = name, engine, directory

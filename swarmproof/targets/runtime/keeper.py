@@ -14,7 +14,8 @@ keeper to kill everything below it. SIGUSR1 gives what the command leaves behind
 Over the socket come a line of JSON, [PARENT_PID, USER or "", COMMAND, LEAVES, REDIRECTS], and back the pids of the
 lower keeper and of the command. So who looks for the command in a list of processes finds it once. With LEAVES a
 command that ends by itself leaves behind what it has started. REDIRECTS is null, or the arguments of
-`sockets.redirects.Redirector`. The lower keeper serves them: many systems let only an ancestor change a process's memory.
+`sockets.redirects.Redirector`. The lower keeper serves them: many systems let only an ancestor change a process's
+memory.
 """
 
 import contextlib

@@ -1,7 +1,7 @@
 """Transactions that append numbers to lists and read them: what was read tells the order of all writes.
 
-The store appends by itself (`transaction` in swarmproof/targets/stores/store.py). Who reads a list and writes it back loses
-updates at read committed, and rightly.
+The store appends by itself (`transaction` in swarmproof/targets/stores/store.py). Who reads a list and writes it back
+loses updates at read committed, and rightly.
 """
 
 import random

@@ -1,6 +1,7 @@
 """Runs the shop's rollout pair beside a client and a table reader that share no code with swarmproof.
 
-`python -m tests.systems.kubernetes.shop RUNS` repeats it. The first plan must drop requests in 9 of 10 runs, the second never.
+`python -m tests.systems.kubernetes.shop RUNS` repeats it. The first plan must drop requests in 9 of 10 runs, the second
+never.
 """
 
 import json

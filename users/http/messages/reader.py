@@ -1,8 +1,8 @@
 """Responses out of the bytes of one connection.
 
-Heads are parsed by `users.http.messages.heads` and chunked bodies by `users.http.messages.chunks`; what is left to do here is
-to count bytes. Responses come in the order of their requests, and name none: what the oldest request under way wants
-(no body, as HEAD; or a body in pieces) is asked of the pending map.
+Heads are parsed by `users.http.messages.heads` and chunked bodies by `users.http.messages.chunks`; what is left to do
+here is to count bytes. Responses come in the order of their requests, and name none: what the oldest request under way
+wants (no body, as HEAD; or a body in pieces) is asked of the pending map.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,7 @@
-"""`python -P -m swarmproof.load.fleet.conclusion RUN` concludes a run. It does not import Locust, so nothing is patched."""
+"""`python -P -m swarmproof.load.fleet.conclusion RUN` concludes a run.
+
+It does not import Locust, so nothing is patched.
+"""
 
 import sys
 from pathlib import Path

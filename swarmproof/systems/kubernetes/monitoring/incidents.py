@@ -1,4 +1,6 @@
-"""What happens to a workload that no fault asked for. `judge.checks.availability.services` applies the recovery deadline.
+"""What happens to a workload that no fault asked for.
+
+`judge.checks.availability.services` applies the recovery deadline.
 
 Health is followed by pod and judged by workload, which also covers the pods of a surge or an autoscaler.
 """
