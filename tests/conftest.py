@@ -16,6 +16,7 @@ del os.environ["LOCUST_SKIP_MONKEY_PATCH"]
 import faulthandler
 import gc
 import signal
+from collections import Counter
 from collections.abc import Generator, Iterator
 from typing import Any
 from weakref import WeakSet
@@ -31,6 +32,8 @@ from tests.support import components, jobs, performance, resume
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")
 settings.register_profile("quick", settings.get_profile("repeatable"), max_examples=15)
+
+SKIP_REASONS_SHOWN = 5
 
 #: Workers take these first, so that no long file is left running alone at the end.
 LONGEST_FIRST = (
@@ -148,6 +151,11 @@ def pytest_testnodedown(node: Any) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    skips = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
+    for reason, count in skips.most_common(SKIP_REASONS_SHOWN):
+        terminalreporter.write_line(f"skipped {count}: {reason}")
+    if others := skips.most_common()[SKIP_REASONS_SHOWN:]:
+        terminalreporter.write_line(f"skipped {sum(count for _, count in others)} for other reasons; -rs lists them")
     block = performance.report(config)
     if block:
         terminalreporter.write_line("")

@@ -87,7 +87,7 @@ _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 _OWN_HEADERS = frozenset(
     ["connection", "upgrade", *(f"sec-websocket-{name}" for name in ("key", "version", "extensions", "protocol"))]
 )
-_split_masks = struct.Struct("4s" * (MASK_POOL_BYTES // 4)).unpack
+_split_masks = re.compile(b"....", re.DOTALL).findall
 _pack_head = struct.Struct(">BB").pack
 _pack_head_16 = struct.Struct(">BBH").pack
 _pack_head_64 = struct.Struct(">BBQ").pack
