@@ -151,7 +151,9 @@ def pytest_testnodedown(node: Any) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    skips = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
+    skips = Counter(
+        report.longrepr[2].removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ())
+    )
     for reason, count in skips.most_common(SKIP_REASONS_SHOWN):
         terminalreporter.write_line(f"skipped {count}: {reason}")
     if others := skips.most_common()[SKIP_REASONS_SHOWN:]:

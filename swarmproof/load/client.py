@@ -217,15 +217,7 @@ class Client(BaseClient):
 
     # -- one request -----------------------------------------------------------------------------------------------
 
-    def perform(self, name: str, request: Any, length: int = 0) -> Any | None:
-        """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
-
-        `name` is the request's name in the statistics, and `length` its response size there, in bytes. The client
-        connects if necessary. If the server answers that it is busy, the request is retried up to five times.
-        """
-        return self._request(name, request, length)
-
-    def _request(
+    def perform(
         self,
         name: str,
         request: Any,
@@ -235,7 +227,12 @@ class Client(BaseClient):
         *,
         observer: CallObserver | None = None,
     ) -> Any | None:
-        """As `perform`, with the script's expectations. `observer` is set only by this method itself."""
+        """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
+
+        `name` is the request's name in the statistics, and `length` its response size there, in bytes. The client
+        connects if necessary. If the server answers that it is busy, the request is retried up to five times.
+        `observer` is set only by this method itself.
+        """
         if OBSERVERS and observer is None and (found := OBSERVERS.get(getcurrent())) is not None:
             with found.stated_call():
                 return self._request(name, request, length, expect, allow_errors, observer=found)
@@ -295,6 +292,9 @@ class Client(BaseClient):
             observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
         self._give_up(pace, failure, pauses=not call_ns)
         return None
+
+    #: For calls with expectations, since a subclass may override `perform` without them.
+    _request = perform
 
     def _end_without_result(
         self, name: str, intended_ns: int, call: Call, error: BaseException, allow_errors: Collection[int | str]

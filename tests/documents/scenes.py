@@ -326,7 +326,7 @@ MEASURED = (
     "benchmarks.peers --short",
     "benchmarks.http_traffic",
     "benchmarks.grpc_calls",
-    "benchmarks.rpc_calls",
+    "benchmarks.rpc_calls --rounds 5",
     "benchmarks.streams",
     "benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1",
     "benchmarks.judge",

@@ -19,7 +19,8 @@ from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import ConnectionHooks
 from swarmproof.load.calls.pushes import Pushes
 from swarmproof.load.calls.silence import SilenceHint
-from swarmproof.load.client import Busy, Client, first_difference
+from swarmproof.load.client import Busy, Client, first_difference, hurries
+from swarmproof.load.connections.batched import BatchedConnection
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
@@ -71,6 +72,8 @@ class EnvelopeClient(CallClient):
             raise options.OptionMistake(f"--depth exceeds the {self.layout.max_id} request ids of this layout")
         # Encoding keeps no state of a connection: one encoder serves all that this client will have.
         self._pack = self.layout.new_codec(self.codec).encode
+        if hurries(user):
+            self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
         self.recording.explain = SilenceHint(self, LAYOUT_FLAGS if self.codec == "binary" else "--codec")
 

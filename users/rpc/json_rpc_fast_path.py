@@ -32,7 +32,7 @@ class JsonRpcConnection(BatchedConnection):
 
     session: WebSocketRpcSession
 
-    def _on_readable(self) -> None:
+    def _on_readable(self, data: bytes | None = None) -> None:
         recv = self._recv
         try:
             data = recv(RECV_BYTES)
@@ -55,7 +55,7 @@ class JsonRpcConnection(BatchedConnection):
             except (ValueError, LookupError, TypeError):
                 pass
         if call is None:
-            self._take_data(data)
+            super()._on_readable(data)
             return
         call.return_ns, call.reply = monotonic_ns(), _new_tuple(Reply, (request_id, result))
         self._answered_call_ns = call.call_ns

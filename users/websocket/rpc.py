@@ -112,7 +112,7 @@ class WebSocketRpcClient(CallClient):
     def _call_reference(self, method: str, params: Any) -> Any | None:
         return self.perform(method, params) if self._is_customized else self._request(method, (method, params))
 
-    def perform(self, name: str, request: Any, length: int = 0) -> Any | None:
+    def perform(self, name: str, request: Any, length: int = 0) -> Any | None:  # type: ignore[override]
         """Call the method `name` with the params `request`. Returns the `RpcAnswer`, or None on failure.
 
         Any result is accepted, unless a subclass overrides this method or `is_right`.

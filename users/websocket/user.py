@@ -13,7 +13,18 @@ from swarmproof.load.recording.failures import ConnectionLost
 from swarmproof.load.user import ProtocolUser, endpoint_of, with_tls
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.protocols.websocket import MAX_MESSAGE_BYTES, Binary, Closed, Opened, Pong, Text, WebSocketClient
+from swarmproof.protocols.websocket import (
+    CLIENT_FRAMES,
+    FIN_BINARY,
+    FIN_TEXT,
+    MAX_MESSAGE_BYTES,
+    Binary,
+    Closed,
+    Opened,
+    Pong,
+    Text,
+    WebSocketClient,
+)
 from swarmproof.users.websocket.headers import headers_text, parse_headers, parse_subprotocols, subprotocols_text
 from swarmproof.users.websocket.keepalive import Keepalive, interval_text, parse_interval_s
 
@@ -140,6 +151,11 @@ class WebSocketSession(Session):
         Raises ConnectionLost when the server said goodbye before this greenlet had its turn.
         """
         ws = self._ws
+        if ws.between_messages and not self._has_chatter:
+            if type(payload) is bytes:
+                return CLIENT_FRAMES.frame(FIN_BINARY, payload)
+            if type(payload) is str and payload.isascii():
+                return CLIENT_FRAMES.frame(FIN_TEXT, payload.encode())
         self._must_be_open()
         if isinstance(payload, str):
             ws.send_text(payload)

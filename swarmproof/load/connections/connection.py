@@ -73,9 +73,11 @@ class Connection(ExchangingConnection):
         if not somebody_is_awaited():
             self._on_readable()
 
-    def _on_readable(self) -> None:
+    def _on_readable(self, data: bytes | None = None) -> None:
+        """`data` is given by a subclass that has already read the socket."""
         try:
-            data = self._recv(RECV_BYTES)
+            if data is None:
+                data = self._recv(RECV_BYTES)
             if data and self._tls is not None:
                 plain = self._tls.receive(data)
                 if not plain:
@@ -89,9 +91,6 @@ class Connection(ExchangingConnection):
         except OSError as error:
             self._break(ConnectionLost(loss(error)))
             return
-        self._take_data(data)
-
-    def _take_data(self, data: bytes) -> None:
         if not data:
             self._on_eof()
             return

@@ -244,7 +244,7 @@ class Http2Connection(Connection):
 
     # -- in the event loop ------------------------------------------------------------------------------------------
 
-    def _on_readable(self) -> None:
+    def _on_readable(self) -> None:  # type: ignore[override]  # it always reads by itself
         try:
             data = self._recv(RECV_BYTES)
             if data and self._tls is not None:

@@ -127,7 +127,7 @@ class HttpConnection(Connection):
             place.request_id, place.call_ns = request_id, call.call_ns
             self._pending[request_id] = place
 
-    def _on_readable(self) -> None:
+    def _on_readable(self) -> None:  # type: ignore[override]  # it always reads by itself
         recv = self._recv  # not called through `self`: Python finds methods of the class faster only
         reader = self.session
         try:
