@@ -54,7 +54,7 @@ def wants_kernel_times(user: Any) -> bool:
 
 def hurries(user: Any) -> bool:
     """Whether this user runs at full throttle, where requests leave together (`load.timing.departures`)."""
-    return user.depth == 1 and open_load.of(user.environment) is None and never_thinks(type(user))
+    return getattr(user, "depth", 0) == 1 and open_load.of(user.environment) is None and never_thinks(type(user))
 
 
 class Busy(ServerRefused):
