@@ -23,13 +23,13 @@ from benchmarks.http_traffic.traffic import InvalidRun
 
 USERS: Final = 20
 WARM_UP_CALLS: Final = 2_000
-_TIMEOUT_S: Final = 120
+_TIMEOUT_S: Final = 60
 _SAMPLER: Final = Path(__file__).resolve().with_name("http_traffic") / "sampler.py"
 
 
-def wait_for(condition: Callable[[], bool], process: "subprocess.Popen[bytes]") -> None:
+def wait_for(condition: Callable[[], bool], process: "subprocess.Popen[bytes]", timeout_s: float = _TIMEOUT_S) -> None:
     """Wait while the process runs. Raises InvalidRun."""
-    deadline = time.monotonic() + _TIMEOUT_S
+    deadline = time.monotonic() + timeout_s
     while process.poll() is None and time.monotonic() < deadline:
         with suppress(OSError):
             if condition():
@@ -80,7 +80,7 @@ def load(
             raise InvalidRun(f"{tool}: {problem}\n{log.read_text(errors='replace')[-3_000:]}") from None
 
 
-def stop(process: "subprocess.Popen[bytes]", folder: Path) -> int:
+def stop(tool: str, process: "subprocess.Popen[bytes]", folder: Path, *, may_saturate: bool = False) -> int:
     """End a tool and return the requests that it has counted. Raises InvalidRun if one has failed."""
     process.terminate()
     process.wait(_TIMEOUT_S)
@@ -88,7 +88,8 @@ def stop(process: "subprocess.Popen[bytes]", folder: Path) -> int:
         raise InvalidRun(f"exit code {process.returncode}")
     entries: list[dict[str, Any]] = json.loads(summary.read_bytes())
     # k6 exits with 105 after a signal, and swarmproof with 2 if it has saturated its core.
-    if (failures := sum(entry["num_failures"] for entry in entries)) or process.returncode not in (0, 2, 105):
+    expected = (105,) if tool == "k6" else (0, 2) if may_saturate else (0,)
+    if (failures := sum(entry["num_failures"] for entry in entries)) or process.returncode not in expected:
         raise InvalidRun(f"{failures} failures, and exit code {process.returncode}")
     return sum(entry["num_requests"] for entry in entries if entry.get("name") != "connect")
 
@@ -102,6 +103,8 @@ class Benchmark:
     serve: Callable[[], AbstractContextManager[int]]
     handled: Callable[[int], int]
     prepare: Callable[[Path], None]
+    #: The calls that k6 may leave uncounted. It drops the samples of those that a script makes while k6 stops.
+    k6_uncounted: int = USERS
 
     def cost(self, tool: str, folder: Path, seconds: float, *, profile: bool = False) -> Cost:
         """Measure one run after its warm-up. Raises InvalidRun."""
@@ -109,8 +112,8 @@ class Benchmark:
             wait_for(lambda: self.handled(port) >= WARM_UP_CALLS, process)
             measured = self._window(port, process, seconds, profile=profile)
             # Each user may have had one call in flight at the end. Stock Locust counts it as a success.
-            # k6 also drops the samples of the calls that it makes while it stops.
-            if abs((calls := stop(process, folder)) - self.handled(port)) > (5 * USERS if tool == "k6" else USERS):
+            calls = stop(tool, process, folder)
+            if abs(calls - self.handled(port)) > (self.k6_uncounted if tool == "k6" else USERS):
                 raise InvalidRun(f"it counted {calls} calls, and the server {self.handled(port)}")
         if profile:
             print((folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)

@@ -21,7 +21,7 @@ from typing import Final
 
 import psutil
 
-from benchmarks.call_cost import Benchmark, copy_peers, load, stop, wait_for
+from benchmarks.call_cost import USERS, Benchmark, copy_peers, load, stop, wait_for
 from benchmarks.cores import LAST
 from benchmarks.http_traffic.nginx import child, free_ports
 from benchmarks.http_traffic.traffic import InvalidRun
@@ -52,18 +52,20 @@ def resident_bytes(users: int) -> int:
     with tempfile.TemporaryDirectory(prefix="subscribers-") as name, server() as port:
         copy_peers(PEERS, folder := Path(name))
         with load("subscribers", folder, port, users) as process:
-            wait_for(lambda: _counts(port)["subscribers"] == users, process)
+            wait_for(lambda: _counts(port)["subscribers"] == users, process, timeout_s=120)
             for _ in range(_PUSHES):
                 _counts(port, "/publish")
                 time.sleep(1)
             size_bytes: int = psutil.Process(process.pid).memory_info().rss
-            if (counted := stop(process, folder)) != users * (1 + _PUSHES):
+            if (counted := stop("subscribers", process, folder, may_saturate=True)) != users * (1 + _PUSHES):
                 raise InvalidRun(f"{users} users counted {counted} calls and pushes")
     return size_bytes
 
 
 def main() -> None:
-    benchmark = Benchmark(TITLES, "node", server, lambda port: _counts(port)["calls"], partial(copy_peers, PEERS))
+    benchmark = Benchmark(
+        TITLES, "node", server, lambda port: _counts(port)["calls"], partial(copy_peers, PEERS), k6_uncounted=5 * USERS
+    )
     parser = benchmark.parser(__doc__)
     parser.add_argument("--subscribers", type=int, default=10_000, help="users for the memory figure; 0 skips it")
     benchmark.run(parser)
