@@ -153,7 +153,7 @@ class _Store:
         return lambda status: log.end_edit(number, ref, values, status, f"{request} -> {200 if status == OK else 504}")
 
     def _saw(self, ref: str, row: Row) -> None:
-        self._chance.choice(self._logs)._saw(ref, values_of(row), 0, "GET /orders/[id]")
+        self._chance.choice(self._logs).saw(ref, values_of(row), 0, "GET /orders/[id]")
 
 
 def main() -> None:

@@ -36,7 +36,7 @@ print(statistics.median(connects) * 1e6, statistics.median(trips) * 1e6)
 def measure(guard: Guard, named: int, *, is_redirected: bool) -> list[float]:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    guard._redirects = [Redirect("tcp", "", named, port)]
+    guard.redirects = [Redirect("tcp", "", named, port)]
     command = [*SCRIPT_PYTHON, "-c", CLIENT, str(port), str(named if is_redirected else port)]
     with tempfile.TemporaryFile() as output:
         guard.spawn(command, output=output, within=nullcontext if is_redirected else guard.without_redirects).wait(60)

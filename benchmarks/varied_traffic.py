@@ -54,7 +54,7 @@ _BYTES = random.randbytes(65_536)
 
 class SizedEcho(envelope.Echo):
     def configure(self, parsed_options: Any) -> None:
-        self._payload_bytes = next(_connection_sizes)
+        self.chosen_payload_bytes = next(_connection_sizes)
 
     def random_payload(self) -> bytes:
         start = next(_offsets)
@@ -63,7 +63,7 @@ class SizedEcho(envelope.Echo):
 
 class SizedRpc(client.RpcEchoOnly):
     def configure(self, parsed_options: Any) -> None:
-        self._payload_bytes = next(_connection_sizes)
+        self.chosen_payload_bytes = next(_connection_sizes)
 
     def random_params(self) -> dict[str, Any]:
         start = next(_offsets)

@@ -1,7 +1,8 @@
 """Checks that a name with a leading underscore is used only in its own module: `python -m scripts.privacy`.
 
 The check goes by names and infers no types: a member counts as a module's own if any class there has one of that name.
-Tests may look at private members. The private members of libraries are not checked here.
+Tests may look at private members. A subclass may use the inherited ones that the exceptions file lists.
+The private members of libraries are not checked here.
 """
 
 import ast
@@ -13,6 +14,24 @@ from typing import Final, Literal, NamedTuple
 ROOT: Final = Path(__file__).resolve().parents[1]
 EXCEPTIONS: Final = "scripts/privacy-exceptions.txt"
 FOLDERS: Final = ("swarmproof", "users", "servers", "locustfiles", "benchmarks", "scripts", "examples", "tests")
+NAMED_TUPLE_API: Final = frozenset({"_asdict", "_field_defaults", "_fields", "_make", "_replace"})
+#: Members of libraries that have the same name as one of ours, by the file or folder that uses them.
+LIBRARY_MEMBERS: Final = {
+    "swarmproof/load/connections/dialling.py": {"_sock"},  # gevent
+    "swarmproof/load/locust_adapter/": {
+        "_actions",
+        "_content",
+        "_greenlet",
+        "_handlers",
+        "_manual_result",
+        "_sleep",
+        "_sock",
+        "_state",
+    },
+    "swarmproof/systems/redis/sentinels.py": {"_sock"},  # redis-py
+    "users/f00d/metrics.py": {"_buckets"},  # prometheus_client
+    "users/http/cookies.py": {"_rest"},  # http.cookiejar
+}
 
 
 class Use(NamedTuple):
@@ -28,6 +47,12 @@ def _is_private(name: str) -> bool:
 
 def _is_self(node: ast.expr) -> bool:
     return ast.unparse(node) in ("self", "cls", "super()")
+
+
+def _is_library_member(path: str, name: str) -> bool:
+    return name in NAMED_TUPLE_API or any(
+        path.startswith(prefix) and name in names for prefix, names in LIBRARY_MEMBERS.items()
+    )
 
 
 def _declared(owner: ast.ClassDef) -> Iterator[str]:
@@ -63,8 +88,10 @@ def _scan(path: str, source: str, modules: set[str]) -> tuple[set[str], set[Use]
         if home := imported_modules.get(ast.unparse(access.value)):
             uses.add(Use(path, "imports", f"{home}.{access.attr}"))
         elif access.attr not in members and not path.startswith("tests/"):
-            is_inherited = _is_self(access.value)
-            uses.add(Use("subclass", "inherits", access.attr) if is_inherited else Use(path, "uses", access.attr))
+            if _is_self(access.value):
+                uses.add(Use("subclass", "inherits", access.attr))
+            elif not _is_library_member(path, access.attr):
+                uses.add(Use(path, "uses", access.attr))
     return members, uses
 
 
@@ -81,11 +108,13 @@ def check(root: Path) -> list[str]:
     """Return a message for each violation that is not listed as an exception, and for each exception without one."""
     files = {file.resolve() for folder in FOLDERS for file in (root / folder).rglob("*.py")}
     sources = {file.relative_to(root).as_posix(): file.read_text("utf-8") for file in files}
-    found = {" ".join(use) for use in violations(sources)}
+    uses = violations(sources)
+    inherited = {use.name for use in uses if use.kind == "inherits"}
     allowed = {line for line in (root / EXCEPTIONS).read_text("utf-8").splitlines() if not line.startswith("#")}
+    refused = sorted(" ".join(use) for use in uses if use.kind != "inherits" or use.name not in allowed)
     return [
-        *(f"{use}, which is private to another module: drop the underscore" for use in sorted(found - allowed)),
-        *(f"{EXCEPTIONS}: remove the line '{use}', which is no longer needed" for use in sorted(allowed - found)),
+        *(f"{use}, which is private to another module: drop the underscore" for use in refused),
+        *(f"{EXCEPTIONS}: remove the line '{name}', which is no longer needed" for name in sorted(allowed - inherited)),
     ]
 
 

@@ -158,7 +158,7 @@ class Livelock(RaftNode):
     """A leader that was not the first refuses all writes, for ever."""
 
     def on_request(self, client: ClientConnection, request_id: int, request: KvRequest, payload: bytes) -> None:
-        if request.op in WRITES and self.core.is_leader and self.core._term_start_index > 1:
+        if request.op in WRITES and self.core.is_leader and self.core.term_start_index > 1:
             client.reply(request_id, KvReply(BUSY, error=SERVER_BUSY_TEXT))
         else:
             super().on_request(client, request_id, request, payload)

@@ -213,15 +213,15 @@ class Core(Replication, Reads):
 
 
 _HANDLERS: dict[type[Any], Any] = {
-    VoteRequest: Core._on_vote_request,
-    VoteReply: Core._on_vote_reply,
-    Append: Core._on_append,
-    AppendReply: Core._on_append_reply,
-    Heartbeat: Core._on_heartbeat,
-    HeartbeatReply: Core._on_heartbeat_reply,
-    SnapshotChunk: Core._on_snapshot_chunk,
-    SnapshotReply: Core._on_snapshot_reply,
-    ReadRequest: Core._on_read_request,
-    ReadReply: Core._on_read_reply,
-    TimeoutNow: Core._on_timeout_now,
+    VoteRequest: Core.on_vote_request,
+    VoteReply: Core.on_vote_reply,
+    Append: Core.on_append,
+    AppendReply: Core.on_append_reply,
+    Heartbeat: Core.on_heartbeat,
+    HeartbeatReply: Core.on_heartbeat_reply,
+    SnapshotChunk: Core.on_snapshot_chunk,
+    SnapshotReply: Core.on_snapshot_reply,
+    ReadRequest: Core.on_read_request,
+    ReadReply: Core.on_read_reply,
+    TimeoutNow: Core.on_timeout_now,
 }

@@ -103,7 +103,7 @@ class CoreState:
         self._votes: dict[int, bool] = {}
         self._progress: dict[int, Progress] = {}
         self._progress_in_order: tuple[Progress, ...] = ()
-        self._term_start_index = 0
+        self.term_start_index = 0
         self._uncommitted_bytes = 0
         self._transfer_to = NOBODY
         self._transfer_deadline = 0
@@ -183,7 +183,7 @@ class CoreState:
         self._uncommitted_bytes = sum(
             len(entry.data) for entry in self.log.between(self.commit_index + 1, self.log.last_index)
         )
-        self._term_start_index = next_index
+        self.term_start_index = next_index
         self.log.append(Entry(next_index, self.term, b""))
         self._dirty = True
 

@@ -59,7 +59,7 @@ class Elections(CoreState):
         """One vote per term, and none once a leader of this term is known."""
         return self.vote == candidate or (self.vote == NOBODY and self.leader == NOBODY)
 
-    def _on_vote_request(self, message: VoteRequest) -> None:
+    def on_vote_request(self, message: VoteRequest) -> None:
         """The term is at least ours (a real request of a higher term has already made us a follower)."""
         fresh = self.log.up_to_date(message.last_index, message.last_term)
         if message.pre:
@@ -74,7 +74,7 @@ class Elections(CoreState):
         # Raft paper, figure 2: the vote is updated on stable storage before responding.
         self._after.append(VoteReply(self.node_id, message.sender, self.term, False, granted))
 
-    def _on_vote_reply(self, message: VoteReply) -> None:
+    def on_vote_reply(self, message: VoteReply) -> None:
         wanted_role = PRE_CANDIDATE if message.pre else CANDIDATE
         if self.role is not wanted_role or (message.pre and message.granted and message.term != self.term + 1):
             return
@@ -122,6 +122,6 @@ class Elections(CoreState):
             self._before.append(TimeoutNow(self.node_id, self._transfer_to, self.term))
             self._dirty = True
 
-    def _on_timeout_now(self, message: TimeoutNow) -> None:
+    def on_timeout_now(self, message: TimeoutNow) -> None:
         if self.role is FOLLOWER and self.leader == message.sender:
             self._start_election(force=True)

@@ -29,7 +29,7 @@ class Reads(CoreState):
         batch = self._next_reads
         if self.role is LEADER:
             # Before the first commit of its own term a leader does not know what is committed (Raft paper, 8).
-            if self._current_reads is None and self.commit_index >= self._term_start_index:
+            if self._current_reads is None and self.commit_index >= self.term_start_index:
                 self._begin_round(batch)
         elif self.leader != NOBODY:
             context = self._next_context
@@ -71,11 +71,11 @@ class Reads(CoreState):
             self._before.append(ReadReply(self.node_id, node, self.term, context, batch.index, True))
         self._dirty = True
 
-    def _on_heartbeat(self, message: Heartbeat) -> None:
+    def on_heartbeat(self, message: Heartbeat) -> None:
         self._advance_commit(message.commit)
         self._send_when_term_durable(HeartbeatReply(self.node_id, message.sender, self.term, message.round))
 
-    def _on_heartbeat_reply(self, message: HeartbeatReply) -> None:
+    def on_heartbeat_reply(self, message: HeartbeatReply) -> None:
         if self.role is not LEADER:
             return
         progress = self._progress[message.sender]
@@ -83,14 +83,14 @@ class Reads(CoreState):
             progress.round = message.round
             self._finish_round()
 
-    def _on_read_request(self, message: ReadRequest) -> None:
+    def on_read_request(self, message: ReadRequest) -> None:
         if self.role is not LEADER or len(self._next_reads.forwarded) >= self.config.max_pending_reads:
             reply = ReadReply(self.node_id, message.sender, self.term, message.context, 0, False)
             self._send_when_term_durable(reply)
             return
         self._next_reads.forwarded.append((message.sender, message.context))
 
-    def _on_read_reply(self, message: ReadReply) -> None:
+    def on_read_reply(self, message: ReadReply) -> None:
         batch = self._asked.pop(message.context, None)
         if batch is None:
             return

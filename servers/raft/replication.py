@@ -122,7 +122,7 @@ class Replication(Elections):
                 self._before.append(Heartbeat(self.node_id, progress.node_id, self.term, known, self._read_round))
                 self._dirty = True
 
-    def _on_append_reply(self, message: AppendReply) -> None:
+    def on_append_reply(self, message: AppendReply) -> None:
         # An answer of an earlier term never gets here: step() compares terms first. Within this term an
         # acknowledged entry stays in the follower's log, so an old answer is at worst old news.
         if self.role is not LEADER:
@@ -221,7 +221,7 @@ class Replication(Elections):
         )
         progress.paused = True
 
-    def _on_snapshot_reply(self, message: SnapshotReply) -> None:
+    def on_snapshot_reply(self, message: SnapshotReply) -> None:
         if self.role is not LEADER:
             return
         progress = self._progress[message.sender]
@@ -240,7 +240,7 @@ class Replication(Elections):
 
     # --- the follower's side -----------------------------------------------------------------------------------
 
-    def _on_append(self, message: Append) -> None:
+    def on_append(self, message: Append) -> None:
         log = self.log
         prev = message.prev_index
         entries = message.entries
@@ -293,7 +293,7 @@ class Replication(Elections):
             self._after.append(AppendReply(self.node_id, self.leader, self.term, True, self._ack_index, 0, 0))
         self._ack_index = -1
 
-    def _on_snapshot_chunk(self, chunk: SnapshotChunk) -> None:
+    def on_snapshot_chunk(self, chunk: SnapshotChunk) -> None:
         if chunk.index <= self.commit_index:
             self._acknowledge(self.commit_index)
             return

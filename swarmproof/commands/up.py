@@ -76,15 +76,15 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
         raise PlanError(f"{words[0]} has no [[target]] to start")
     plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})
     resolved = ResolvedPlan(plan, Path(words[0]).parent / (plan.folder or ""), is_interactive=True)
-    for warning in (*plan._warnings, *resolved.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
+    for warning in (*plan.warnings, *resolved.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
         printer.warn(warning)
-    for line in plan._preflight(faults=()):
+    for line in plan.preflight(faults=()):
         printer.say(line)
-    return Supervisor._for_plan(RunDirectory.create(root, "up"), resolved, printer)
+    return Supervisor.for_plan(RunDirectory.create(root, "up"), resolved, printer)
 
 
 def _with(table: TargetTable, *, links: bool, disks: bool, clocks: bool) -> TargetTable:
-    changed = {"links": links or table.links, "clock": table.clock or (clocks and not table._outside_address)}
+    changed = {"links": links or table.links, "clock": table.clock or (clocks and not table.outside_address)}
     if disks and isinstance(table, DataTable) and not table.disk and DATA in table.capabilities:
         changed["disk"] = True
     return table.model_copy(update=changed)

@@ -88,11 +88,11 @@ class Injection:
     exited: set[Member] = field(default_factory=set)
     #: When it was fully applied, if its evidence comes only with later traffic. Its duration counts from then.
     in_force_ns: int | None = None
-    _has_begun: bool = field(default=False, init=False)
+    has_begun: bool = field(default=False, init=False)
     #: When it was over, if it has ended by itself.
-    _over_ns: int | None = field(default=None, init=False)
+    over_ns: int | None = field(default=None, init=False)
     #: For its record, from `before_injection` on.
-    _deploy: Deploy | None = field(default=None, init=False)
+    deploy: Deploy | None = field(default=None, init=False)
 
     @property
     def nodes(self) -> Sequence[Member]:
@@ -166,9 +166,9 @@ class Fault:
     #: How `explore` tries it. Not inherited, because a subclass is another kind.
     recipes: Sequence[Recipe] | None = None
     # Whether an interrupted run waits for `end` before it stops the targets, since that may not undo the fault.
-    _heals_before_shutdown = False
+    heals_before_shutdown = False
     # Whether it accepts the options of `kinds.deploy_options`.
-    _deploys = False
+    is_deployment = False
 
     def __init_subclass__(cls) -> None:
         cls.recipes = vars(cls).get("recipes")

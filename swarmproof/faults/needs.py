@@ -70,7 +70,7 @@ class TargetProfile:
     @classmethod
     def of_running(cls, target: Target, wiring: Wiring | None) -> "TargetProfile":
         """The profile of a started target, with the capabilities that it was started with."""
-        nodes = [member.name for member in target._selectable]
+        nodes = [member.name for member in target.selectable_members]
         has_data = all(member.data is not None for member in target.members)
         is_cluster = isinstance(target, ClusterTarget)
         return cls(target.name, target.kind, nodes, is_cluster, target.capabilities, has_data, wiring=wiring)

@@ -65,7 +65,7 @@ _UNSUPPORTED: Final = frozenset(name for name in vars(full.Fault) if not name.st
 
 
 class _Adapter(full.Fault):
-    _heals_before_shutdown = True
+    heals_before_shutdown = True
 
     def __init__(self, fault: Fault) -> None:
         self._fault = fault
@@ -73,7 +73,7 @@ class _Adapter(full.Fault):
         self.heal_word = "restart" if fault.is_deadly else "for"
 
     def inject(self, injection: Injection) -> None:
-        injection._has_begun = True
+        injection.has_begun = True
         if self.is_deadly:
             injection.may_exit.update(injection.nodes)
         self._fault.inject(injection)
@@ -86,7 +86,7 @@ class _Adapter(full.Fault):
         return texts or [None]
 
     def end(self, injection: Injection) -> str:
-        if injection._has_begun:
+        if injection.has_begun:
             self._fault.heal(injection)
         return ""
 

@@ -132,7 +132,7 @@ def find_member(targets: Sequence[Target], text: str) -> Member:
 def candidates(targets: Sequence[Target], text: str) -> list[Member]:
     """The process that `text` names, or else all among which it selects. Errors: NoSuchTarget."""
     places, node = resolve([_service(target) for target in targets], text)
-    return [member for place in places for member in targets[place]._selectable if node in (None, member.name)]
+    return [member for place in places for member in targets[place].selectable_members if node in (None, member.name)]
 
 
 def check_target(targets: Sequence[Target], text: str) -> None:
@@ -190,7 +190,7 @@ def _choose_by_role(cluster: ClusterTarget, wanted: str, rng: random.Random) -> 
 
 
 def _service(target: Target) -> Service:
-    nodes = [member.name for member in target._selectable]
+    nodes = [member.name for member in target.selectable_members]
     has_leader, is_external = LEADER in target.capabilities, RUNS_ELSEWHERE in target.capabilities
     return Service(target.name, nodes, isinstance(target, ClusterTarget), has_leader, is_external=is_external)
 

@@ -38,7 +38,7 @@ class Variant:
 
 def variants_of(target_kind: str) -> Mapping[str, Variant] | None:
     """By kind of fault; None if the system takes the catalogue's faults as they are."""
-    reference = SYSTEMS[target_kind]._faults if target_kind in SYSTEMS else ""
+    reference = SYSTEMS[target_kind].faults if target_kind in SYSTEMS else ""
     return pkgutil.resolve_name(reference) if reference else None
 
 

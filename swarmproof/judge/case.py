@@ -82,7 +82,7 @@ class Case:
         events: RunEvents | None = None,
         run: RunDirectory | None = None,
     ) -> None:
-        self._run = run
+        self.run = run
         self.history = history
         #: The history of the workloads other than keys, such as queues, transactions and ledgers.
         self.events = events or no_events()
@@ -136,7 +136,7 @@ class Case:
             claim=claim,
             run=run,
         )
-        _ = case._traffic, case.observations, case.older_keys  # any damage must be known before the first check
+        _ = case.traffic, case.observations, case.older_keys  # any damage must be known before the first check
         if needs_cross_check(run, info):
             cross_check(run, info, latency)
             case._compare_with_stored_verdict(run)
@@ -169,7 +169,7 @@ class Case:
         return value if isinstance(value, int | float) and not isinstance(value, bool) else default
 
     @property
-    def _recovery_bound_s(self) -> float:
+    def recovery_bound_s(self) -> float:
         """The time after a heal within which requests must succeed again."""
         return self.required("recovery_within_s", RECOVERY_BOUND_S)
 
@@ -199,18 +199,18 @@ class Case:
     @cached_property
     def impacts(self) -> list[Impact]:
         """The outages after each fault that took effect, as in outages.csv. Without a run they are in whole seconds."""
-        run, history = self._run, None
+        run, history = self.run, None
         if run and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no request names
             history = UserHistory.read(run)
-        return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history, incidents=self._incidents)
+        return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history, incidents=self.incidents)
 
     @cached_property
     def unplanned_outages(self) -> list[Incident]:
         """The outages and silences that are no part of `impacts`."""
-        return unplanned(self._incidents, self.impacts, self.facts)
+        return unplanned(self.incidents, self.impacts, self.facts)
 
     @cached_property
-    def _incidents(self) -> list[Incident]:
+    def incidents(self) -> list[Incident]:
         return incidents_of(self.latency or LatencyStore(), self.facts)
 
     @cached_property
@@ -223,9 +223,9 @@ class Case:
         """What the run's processes reported as abnormal. Checks derive further observations from other records."""
         of_users = self.latency.evidence.observations() if self.latency is not None else ()
         stored: list[Observation] = []
-        if self._run:
-            with salvaging(self._run, self._run.file(OBSERVATIONS_FORMAT.files)):
-                stored = read_observations(self._run)
+        if self.run:
+            with salvaging(self.run, self.run.file(OBSERVATIONS_FORMAT.files)):
+                stored = read_observations(self.run)
         return [*stored, *of_users]
 
     @property
@@ -235,11 +235,11 @@ class Case:
         return min(seconds) * NS_PER_S if seconds else None
 
     @cached_property
-    def _traffic(self) -> Traffic | None:
+    def traffic(self) -> Traffic | None:
         """Who exchanged data with each target; None if it was not recorded, or is damaged."""
-        if self._run:
-            with salvaging(self._run, self._run.file(TRAFFIC_JSON), RunDirectoryError):
-                return read_traffic(self._run)
+        if self.run:
+            with salvaging(self.run, self.run.file(TRAFFIC_JSON), RunDirectoryError):
+                return read_traffic(self.run)
         return None
 
     @cached_property
@@ -255,22 +255,22 @@ class Case:
         return objects_with_older_data(self.events.others, marks) if marks else {}
 
     @cached_property
-    def _shared_keys(self) -> dict[str, SharedKeys]:
+    def shared_keys(self) -> dict[str, SharedKeys]:
         """By workload, its keys that another workload writes."""
         return shared_keys(self.history, self.events)
 
     @cached_property
     def _clusters(self) -> list[ExistingCluster]:
         """The stores that swarmproof did not start."""
-        if self._run:
-            with salvaging(self._run, self._run.file(CLUSTERS_JSON), RunDirectoryError):
-                return read_clusters(self._run)
+        if self.run:
+            with salvaging(self.run, self.run.file(CLUSTERS_JSON), RunDirectoryError):
+                return read_clusters(self.run)
         return []
 
     @cached_property
     def node_names(self) -> NodeNames:
         """The plan's names for the node numbers in the history."""
-        return NodeNames(self.facts, self._run)
+        return NodeNames(self.facts, self.run)
 
     @property
     def late_replicas(self) -> tuple[list[str], list[int]]:
@@ -314,13 +314,13 @@ class Case:
         return Examined(len(call), what, nodes, round(self.seconds(first), 3), round(self.seconds(last), 3))
 
     @property
-    def _split_folders(self) -> list[str]:
+    def split_folders(self) -> list[str]:
         return [clause for target in self.info.targets for clause in target.split_folders]
 
     def scope_limits(self) -> list[str]:
         """Describe what no check can cover: the limits of the fault model, and requests outside the history."""
         limits = list(self.info.limits)
-        limits += [f"files passed between services: {clause}" for clause in self._split_folders]
+        limits += [f"files passed between services: {clause}" for clause in self.split_folders]
         limits += [f"the store's other data: {one.eviction_line()}" for one in self._clusters if one.evicted]
         if LEDGER in self.workloads:
             limits.append("writes that no ledger or history records")

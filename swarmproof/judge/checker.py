@@ -58,29 +58,29 @@ class Asked:
     #: Workers whose last operations are missing from the history.
     lost_workers: Sequence[str] = ()
     #: From each fault to its recovery deadline. None for a history file, whose faults are unknown.
-    _fault_windows: Sequence[tuple[float, float]] | None = None
+    fault_windows: Sequence[tuple[float, float]] | None = None
     #: The HTTP statuses that faults have injected.
-    _injected: Sequence[InjectedStatus] = ()
+    injected: Sequence[InjectedStatus] = ()
     #: Whether another tool recorded the history. The question is then about that history alone, not about the store.
-    _is_foreign: bool = False
+    is_foreign: bool = False
     #: A clause for each folder that the services share, but that the run has separated.
-    _split_folders: Sequence[str] = ()
+    split_folders: Sequence[str] = ()
     #: Whether the user made the claim, which is otherwise the workload's default.
-    _is_stated: bool = True
+    is_stated: bool = True
     #: What to say of the `outdated` nodes, if they are not simply replicas that lag.
-    _why_outdated: str = ""
+    why_outdated: str = ""
     #: Since when users had connections that lacked the requests of their `on_start`, if they did.
     without_setup_ns: int | None = None
 
     @property
-    def _is_run(self) -> bool:
+    def is_run(self) -> bool:
         """Whether the operations are those of a run, which should end with final reads, and not of a history file."""
-        return self._fault_windows is not None
+        return self.fault_windows is not None
 
     @property
-    def _requires_overlap(self) -> bool:
+    def requires_overlap(self) -> bool:
         """Whether the user has asked about the store's isolation, which only overlapping transactions show."""
-        return self._is_stated and self.claims != NO_LOST_WRITES and not self._is_foreign
+        return self.is_stated and self.claims != NO_LOST_WRITES and not self.is_foreign
 
     @property
     def level(self) -> str:
@@ -138,7 +138,7 @@ class Checker:
         initial = None if history.initial is None or history.initial in NIL else self.initial(history.initial)
         asked = Asked(claim_for(self.name, history.claims), initial=initial, timed=history.format.timed)
         is_own = history.format is OWN
-        asked = replace(asked, lost_workers=history.lost, _is_foreign=not is_own, _is_stated=bool(history.claims))
+        asked = replace(asked, lost_workers=history.lost, is_foreign=not is_own, is_stated=bool(history.claims))
         checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=is_own)
         lost = () if self.handles_gaps else history.lost
         verdict = conclude({self.name: [unproven(check, lost) for check in checks]}, history.claims)

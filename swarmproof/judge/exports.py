@@ -33,7 +33,7 @@ _RENUMBERED_FROM: Final = 1 << 40
 def write_export(run: RunDirectory, file: IO[str]) -> int:
     """Gives the number of operations written. Errors: HistoryError, RunDirectoryError, OSError."""
     case = Case.of_run(run)
-    run = case._run or run  # the same records, as far as they are whole
+    run = case.run or run  # the same records, as far as they are whole
     header = RunInfo(
         claims=case.stated,
         claims_stated=case.stated is not None,

@@ -99,7 +99,7 @@ def uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:
     if older := case.older_keys if workload == KEYS else case.older_objects.get(workload):
         why = "may have held data before this run, and cannot be checked; begin the script's keys with self.keys.prefix"
         found.append(_Uncheckable(older, why, "keys_with_older_data"))
-    if shared := case._shared_keys.get(workload):
+    if shared := case.shared_keys.get(workload):
         why = (
             f"cannot be checked: used by operations of the {workload} workload and written by those of "
             f"{' and '.join(shared.writers)}; give each kind of operation its own keys"

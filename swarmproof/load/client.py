@@ -140,6 +140,14 @@ class BaseClient:
         """Run the user's `on_start`."""
         on_start()
 
+    def make_connection_to(self, endpoint: Endpoint) -> Connection:
+        """Call the `_connection_to` hook from outside the client."""
+        return self._connection_to(endpoint)
+
+    def make_protocol_session(self) -> Session:
+        """Call the `_session` hook from outside the client."""
+        return self._session()
+
     def _session(self) -> Session:
         """A fresh session for a new connection."""
         raise NotImplementedError
@@ -373,6 +381,20 @@ class Client(BaseClient):
     def _open(self) -> None:
         """Connect; each attempt is recorded as an operation of its own. Raises ConnectFailed after the deadline."""
         self.connector.open()
+
+    def open_for_engine(self) -> None:
+        self._open()
+
+    def encode_for_engine(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
+        return self._encode(request_id, request)
+
+    def check_for_engine(self, request_id: Any, name: str, reply: Any, expected: Any) -> RequestFailure | None:
+        """Call the `_check` hook, and attribute its violations to `request_id`."""
+        self._engines_id = request_id
+        try:
+            return self._check(name, reply, expected)
+        finally:
+            self._engines_id = None
 
     def _open_for(self, name: str, request: Any) -> None:
         try:

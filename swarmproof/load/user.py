@@ -107,14 +107,14 @@ class ProtocolUser(User):
         """
 
     @classmethod
-    def _host_text(cls, environment: Any) -> str:
+    def resolved_host_text(cls, environment: Any) -> str:
         given = getattr(environment.parsed_options, cls.host_option, "") if cls.host_option else environment.host
         return given or cls.host or ""
 
     @classmethod
     def target(cls, environment: Any) -> Host:
         """Return the parsed host that this class will load. Raises LocalProtocolError if it is invalid."""
-        return cls._parse_target(cls._host_text(environment))
+        return cls._parse_target(cls.resolved_host_text(environment))
 
     @classmethod
     def _parse_target(cls, host: str) -> Host:

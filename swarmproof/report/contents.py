@@ -76,7 +76,7 @@ class Contents:
     services: dict[str, ServiceUsage] = field(default_factory=dict)
     #: By the name of each damaged record file, what is wrong with it.
     damage: dict[str, str] = field(default_factory=dict)
-    _is_unfinished: bool = field(default=False, init=False)
+    is_unfinished: bool = field(default=False, init=False)
 
     @property
     def result(self) -> Result:
@@ -185,7 +185,7 @@ def read_contents(run: RunDirectory) -> Contents:
         )
     if ending := _why_unfinished(contents):
         contents.notes.insert(0, ending)
-        contents._is_unfinished = True
+        contents.is_unfinished = True
     return contents
 
 

@@ -24,8 +24,8 @@ def print_schedule(
     has_shape: bool = False,
 ) -> None:
     """Print one line for each target, each target in namespaces, the load, and each injection of a fault."""
-    outside = {table.name or table.kind: table._outside_address for table in plan.target}
-    for name, needed in plan._services.graph.dependencies.items():
+    outside = {table.name or table.kind: table.outside_address for table in plan.target}
+    for name, needed in plan.services.graph.dependencies.items():
         where = f", external: a link to port {address[1]} of {address[0]}" if (address := outside[name]) else ""
         printer.result(f"target  {name}{where}" + (f", after {', '.join(needed)}" if needed else ""))
     for name, reason in network.isolated.items() if network else ():

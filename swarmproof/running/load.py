@@ -23,14 +23,14 @@ from swarmproof.targets.runtime.errors import TargetError
 
 def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> Load:
     """The load that the request asks for, on these started targets."""
-    resolved, load = request._resolved, request.plan.load
+    resolved, load = request.resolved, request.plan.load
     hosts = choose_hosts(resolved, targets)
     links = {port: link for target in targets for port, link in target.links.items()}
     if load.host is not None and "host" in hosts:
         hosts["host"] = through_links(hosts["host"], links)
     addresses: list[str] = []
     if not is_built_in(scenario) and load.host is None and "host" in hosts:
-        known = (one for target in targets for one in (target.address, *target._routed_addresses()))
+        known = (one for target in targets for one in (target.address, *target.routed_addresses()))
         addresses = [hosts.pop("host"), *filter(None, known)]  # a command may have no port
     elif not is_built_in(scenario) and "host" in hosts and _leaves_scheme_open(request.plan):
         addresses = [hosts["host"]]
@@ -51,7 +51,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         hosts=hosts,
         targets=addresses,
         links=links,
-        _is_host_fixed=any(target._why_missed_by(None) is not None for target in targets),
+        is_host_fixed=any(target.why_missed_by(None) is not None for target in targets),
         launch=request.launch,
         options=load.locust_options,
         env=env,
@@ -82,7 +82,7 @@ def _leaves_scheme_open(plan: Plan) -> bool:
 
 def _states_tcp(plan: Plan, targets: Sequence[Target], address: str) -> bool:
     """Whether the load's address has tcp:// from a key of its target, and not by default."""
-    names = {plan._services.graph.owner(reference) for reference in plan.check_references()}
+    names = {plan.services.graph.owner(reference) for reference in plan.check_references()}
     names |= {target.name for target in targets if target.address == address}
     tables = [table for table in plan.target if (table.name or table.kind) in names]
     return address.startswith("tcp://") and any(table.model_fields_set & {"host", "url"} for table in tables)
@@ -90,7 +90,7 @@ def _states_tcp(plan: Plan, targets: Sequence[Target], address: str) -> bool:
 
 def _check_literal_host(host: str | None, targets: Sequence[Target]) -> None:
     """It is enough that it leads to one of the targets that check it, such as one of two namespaces."""
-    reasons = {target: reason for target in targets if (reason := target._why_missed_by(host)) is not None}
+    reasons = {target: reason for target in targets if (reason := target.why_missed_by(host)) is not None}
     kinds = {target.kind for target in reasons}
     others = [target for target in targets if target.members and target.kind not in kinds]
     if reasons and all(reasons.values()) and not (others and _may_lead_to(others, host)):

@@ -77,7 +77,7 @@ def hosts_for_own(
     try:
         return {"host": _default_host(_first(wanted, targets) or targets[0])}
     except TargetError:
-        if any(target._routed_addresses() for target in every):
+        if any(target.routed_addresses() for target in every):
             return {"host": ""}
         raise
 
@@ -85,9 +85,9 @@ def hosts_for_own(
 def refuse_unrouted_host(host: str | None, env: Mapping[str, str], targets: Sequence[Target]) -> None:
     """Raise TargetError if the plan's `host`, as written, has no reference and no port that leads to the run."""
     started = [target for target in targets if RUNS_ELSEWHERE not in target.capabilities]
-    if not host or not started or not all(target._is_only_routed for target in started):
+    if not host or not started or not all(target.is_only_routed for target in started):
         return
-    routed = {address.rpartition(":")[2] for target in targets for address in target._routed_addresses()}
+    routed = {address.rpartition(":")[2] for target in targets for address in target.routed_addresses()}
     ports = {str(address.port) for address in addresses_in(host) if address.port}
     if ports and not ports & routed and not any("{" in text for text in (host, *env.values())):
         raise TargetError(

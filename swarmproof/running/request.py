@@ -32,7 +32,7 @@ class RunRequest:
     file: Path | None = None  # the plan or locustfile that `text` is from, or is a variant of
 
     @cached_property
-    def _resolved(self) -> ResolvedPlan:
+    def resolved(self) -> ResolvedPlan:
         return ResolvedPlan(self.plan, self.beside, self.launch, is_interactive=self.web)
 
 

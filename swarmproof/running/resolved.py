@@ -52,7 +52,7 @@ class ResolvedPlan:
     @property
     def services(self) -> Services:
         """The plan's targets as written, with their dependencies."""
-        return self.plan._services
+        return self.plan.services
 
     @cached_property
     def start_order(self) -> Edges:

@@ -65,7 +65,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
 def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
     """Resolve the plan and print its warnings. A plan that cannot run is refused before anything is created."""
     set_logs_private(request.plan.private_logs)
-    resolved = request._resolved
+    resolved = request.resolved
     resolved.check()
     for warning in resolved.warnings:
         printer.warn(warning)
@@ -73,7 +73,7 @@ def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
         if not request.dry_run:
             raise TargetError(NO_RUN_TIME)
         printer.warn(NO_RUN_TIME)
-    for line in resolved.plan._preflight(resolved.plan.faults()):
+    for line in resolved.plan.preflight(resolved.plan.faults()):
         (printer.result if request.dry_run else printer.say)(line)
     return resolved
 
@@ -99,7 +99,7 @@ def _start(
     if request.web and resolved.network.isolated:
         _ = resolved.web_port  # choose it now: inside the namespaces, the machine's ports cannot be probed
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
-    supervisor = Supervisor._for_plan(directory, resolved, printer, users)
+    supervisor = Supervisor.for_plan(directory, resolved, printer, users)
     pods = session = None
     try:
         if pod_workers:
@@ -109,7 +109,7 @@ def _start(
         if request.on_start:
             request.on_start(directory)
         supervisor.start(needs_control=request.web, launch=launch)
-        prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor._commands)
+        prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor.commands)
         printer.say("")
         if supervisor.targets and not request.quiet:
             printer.table(targets_table(supervisor.rows()))

@@ -82,9 +82,9 @@ def origin_of(file: Path | None, folder: Path | None, launch: Launch) -> dict[st
 
 
 def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]:
-    graph = plan._services.graph
+    graph = plan.services.graph
     in_load_env = {graph.owner(one) for text in plan.load.env.values() for one in graph.references(text, ("load",))}
-    uneven = {table.name or table.kind: table._why_uneven() for table in plan.target}
+    uneven = {table.name or table.kind: table.why_uneven() for table in plan.target}
     return [
         TargetInfo(
             name=target.name,
@@ -102,8 +102,8 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
         )
         | _words_and_advice(target, plan)
         | _published(target)
-        | (TargetInfo(split_folders=split) if (split := target._split_folders()) else TargetInfo())
-        | (TargetInfo() if (entrances := target._entrances()) is None else TargetInfo(entrances=entrances))
+        | (TargetInfo(split_folders=split) if (split := target.split_folders()) else TargetInfo())
+        | (TargetInfo() if (entrances := target.load_entrances()) is None else TargetInfo(entrances=entrances))
         | _shared(target)
         | (TargetInfo() if (why := uneven.get(target.name)) is None else TargetInfo(uneven_load=why))
         for target in targets
@@ -116,11 +116,11 @@ def targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -
 
 
 def _shared(target: Target) -> TargetInfo:
-    return TargetInfo(shared_entrances=shared) if (shared := target._shared_entrances()) else TargetInfo()
+    return TargetInfo(shared_entrances=shared) if (shared := target.shared_entrances()) else TargetInfo()
 
 
 def _published(target: Target) -> TargetInfo:
-    addresses = [address for found in target._published_addresses().values() for address in found]
+    addresses = [address for found in target.published_addresses().values() for address in found]
     return TargetInfo(published=addresses) if addresses else TargetInfo()
 
 

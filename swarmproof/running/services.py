@@ -49,8 +49,8 @@ def start_all(
             target.start()
         if started_ns := max((member.process.started_ns for member in target.members), default=0):
             _start_times_s[target] = round((time.monotonic_ns() - started_ns) / 1e9, 3)
-        if target._is_in_service():
-            say(target._ready_line())
+        if target.is_in_service():
+            say(target.ready_line())
 
     walk = _Walk(start)
     try:

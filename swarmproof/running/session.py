@@ -170,7 +170,7 @@ class Session:
         if self._pods:
             self._pods.close()
         self._supervisor.stop_targets()
-        for problem in filter(None, (target._not_restored() for target in self._supervisor.targets)):
+        for problem in filter(None, (target.not_restored() for target in self._supervisor.targets)):
             self._add_problem(problem)
 
     def tell_settings(self) -> None:
@@ -207,29 +207,29 @@ class Session:
         """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
         self._reads: dict[str, Any] = {}
         supervisor = self._supervisor
-        supervisor._service_watch.end_load()
+        supervisor.service_watch.end_load()
         with self._writing("the final reads"):
             # Reads at every node would look like load, so the traffic is saved before them.
             self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
         self._read_phase.release_locust()
-        within_s = 0.0 if self._interrupted or self._problems else supervisor._recovery_within_s
-        supervisor._service_watch.check_all(self._read_phase.nodes_not_back, supervisor._last_healed_ns, within_s)
+        within_s = 0.0 if self._interrupted or self._problems else supervisor.recovery_within_s
+        supervisor.service_watch.check_all(self._read_phase.nodes_not_back, supervisor.last_healed_ns, within_s)
         self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
         lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
-        for observation in (*self._supervisor._service_watch.observations(), *lost):
+        for observation in (*self._supervisor.service_watch.observations(), *lost):
             append_observation(self._run, observation)
         deaths = [sentence for _, sentence in self._supervisor.deaths]
-        deaths += self._supervisor._service_watch.restarts_by_platform()
+        deaths += self._supervisor.service_watch.restarts_by_platform()
         ending = RunInfo(
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
             targets=targets_at_end(self._targets_at_start, self._supervisor.targets),
-            limits=[*limits(self._schedule, self._supervisor.targets), *self._supervisor._service_watch.not_checked()],
+            limits=[*limits(self._schedule, self._supervisor.targets), *self._supervisor.service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
             unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],
             actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
@@ -296,7 +296,7 @@ class Session:
 
     def _read_progress(self, live: LiveProgress) -> None:
         self._leadership.look(time.monotonic_ns())
-        self._supervisor._service_watch.poll_restarts()
+        self._supervisor.service_watch.poll_restarts()
         for line in self._reader.read_new():
             if not self._supervisor.progress:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
@@ -307,7 +307,7 @@ class Session:
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()
-        self._supervisor._service_watch.start(start_ns, self._supervisor._follows_fault)
+        self._supervisor.service_watch.start(start_ns, self._supervisor.follows_fault)
         if self._traffic:
             self._traffic.note_load()
         self._supervisor.engine.hold = self._read_phase.why_faults_wait
@@ -327,5 +327,5 @@ class Session:
         clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
         redundant = {member.process for target in clusters for member in target.members}
         for child, sentence in self._supervisor.deaths:
-            if child not in redundant and self._supervisor._service_watch.ends_the_run(child):
+            if child not in redundant and self._supervisor.service_watch.ends_the_run(child):
                 raise HarnessFailed(sentence)

@@ -76,9 +76,9 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._services = resolved.services if resolved else Services.of(tables)
         self._start_order = resolved.start_order if resolved else self._services.graph.start_order()
         self._has_fault_record = False
-        self._last_healed_ns = 0
+        self.last_healed_ns = 0
         evidence = resolved.plan.evidence if resolved else {}
-        self._recovery_within_s = float(evidence.get("recovery_within_s", RECOVERY_BOUND_S))
+        self.recovery_within_s = float(evidence.get("recovery_within_s", RECOVERY_BOUND_S))
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
         # What targets did by themselves, such as replacing a leader: the time (monotonic ns) and a description.
@@ -108,11 +108,11 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self._hub = private.create_hub(context) if private else None
             isolated = private.isolated if private else ()
             self.targets: list[Target] = build_targets(tables, context._replace(hub=self._hub), isolated)
-            self._service_watch = ServiceWatch(self.targets, resolved.plan.tolerate if resolved else ())
+            self.service_watch = ServiceWatch(self.targets, resolved.plan.tolerate if resolved else ())
             if private is not None:
                 private.bypass_http_proxies()
             self.history = SupervisorHistory(run)
-            self._commands = Commands(self.guard, run.nodes_dir, folder)
+            self.commands = Commands(self.guard, run.nodes_dir, folder)
         except BaseException:
             if self._hub is not None:
                 self._hub.stop()
@@ -121,7 +121,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.engine = self._new_engine(PROBE_KEY)
 
     @classmethod
-    def _for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> "Supervisor":
+    def for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> "Supervisor":
         """A supervisor for a plan's targets. If they get namespaces, this process enters a private network for good."""
         tables, plan = resolved.tables, resolved.plan
         private = enter_if_chosen(plan, resolved.network, printer.warn)
@@ -138,7 +138,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             probes=self._probes,
             link_control=self.link_control,
             operations=lambda: int(self.progress.get("count", 0)),
-            commands=self._commands,
+            commands=self.commands,
             successes=self._successes,
             wiring=self._services.wiring,
         )
@@ -158,7 +158,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._records, self.progress = run, {}
         # Each test has its own key: a value left by an earlier test would look like an unexplained write.
         self.engine = self._new_engine(f"{PROBE_KEY}-{run.path.name}")
-        self._service_watch = self._service_watch.next_test()
+        self.service_watch = self.service_watch.next_test()
         self.deaths = [death for death in self.deaths if death[0].state is State.EXITED]
         self._start_sampler()
 
@@ -208,7 +208,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def stop_targets(self) -> None:
         """Resume paused processes, then stop the targets, the proxy and the namespaces. Idempotent."""
         self.engine.abandon()
-        self._service_watch.end_load()
+        self.service_watch.end_load()
         self.sampler.stop()
         for problem in stop_all(self.targets, self._services.graph.dependencies):
             self.say(problem)
@@ -306,13 +306,13 @@ class Supervisor(AbstractContextManager["Supervisor"]):
     def _on_death(self, child: Node, message: str) -> None:
         if self.engine.explains_death(child):
             return
-        self._service_watch.note_exit(child, message, follows_fault=self._follows_fault())
+        self.service_watch.note_exit(child, message, follows_fault=self.follows_fault())
         self.deaths.append((child, message))
         self.say(message)
 
-    def _follows_fault(self) -> bool:
-        is_recovering = time.monotonic_ns() < self._last_healed_ns + self._recovery_within_s * 1e9
-        return bool(self.engine.active() or (self._last_healed_ns and is_recovering))
+    def follows_fault(self) -> bool:
+        is_recovering = time.monotonic_ns() < self.last_healed_ns + self.recovery_within_s * 1e9
+        return bool(self.engine.active() or (self.last_healed_ns and is_recovering))
 
     def _on_action(self, message: str) -> None:
         self.actions.append((time.monotonic_ns(), message))
@@ -320,7 +320,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
 
     def _write_fault(self, record: FaultRecord) -> None:
         self._has_fault_record = True
-        self._last_healed_ns = max(self._last_healed_ns, record.healed_ns or 0)
+        self.last_healed_ns = max(self.last_healed_ns, record.healed_ns or 0)
         self.sampler.note_fault(record)
         with self._records_lock:
             append_fault(self._records, record)

@@ -98,11 +98,11 @@ class Member(ABC):
     #: How it is paused, for the evidence of the fault `pause`.
     paused_by: ClassVar[str] = "SIGSTOP"
     #: Whether it runs a program of the user's, whose workers may fail unnoticed. Built-in systems supervise theirs.
-    _has_unknown_children: ClassVar[bool] = False
+    has_unknown_children: ClassVar[bool] = False
     #: Whether it only stands for a service that the run did not start, at the far end of a link.
-    _is_external: ClassVar[bool] = False
+    is_external: ClassVar[bool] = False
     #: The wall time before which its writes count as durable; 0 until all targets are ready.
-    _settled_at_s = 0.0
+    settled_at_s = 0.0
     #: Sets its wall clock; None unless a fault needs that.
     clock: NodeClock | None = None
     #: Its host and port, if the server that listens there may be a process other than its own.
@@ -135,21 +135,21 @@ class Member(ABC):
         return False
 
     @property
-    def _has_health_check(self) -> bool:
-        """Whether `_last_health_check` has results."""
+    def has_health_check(self) -> bool:
+        """Whether `last_health_check` has results."""
         return False
 
-    def _last_health_check(self) -> HealthCheck | None:
+    def last_health_check(self) -> HealthCheck | None:
         """Look it up without sending anything to the member. None if there is none, or the member is not running."""
         return None
 
-    def _probe_health(self) -> str:
+    def probe_health(self) -> str:
         """Return why the running member is not healthy now; "" if it is. Errors: TargetError."""
         if self.process.is_stopped_by_kernel():
             return "it is paused"
         return "" if self.answers() else "it is running, but fails its readiness check"
 
-    def _is_missing(self) -> bool:
+    def is_missing(self) -> bool:
         """Whether it should be running, after it has exited. A fault's `heal` may start a server in its place."""
         return not self.answers()
 
@@ -182,8 +182,8 @@ class Target(ABC):
     advice: ClassVar[Mapping[str, Advice]] = {}
     #: Operations in the store's own words, such as {"put": "SET"}.
     words: ClassVar[Mapping[str, str]] = {}
-    #: Whether clients reach it only through references and `_routed_addresses`, as with containers.
-    _is_only_routed: ClassVar[bool] = False
+    #: Whether clients reach it only through references and `routed_addresses`, as with containers.
+    is_only_routed: ClassVar[bool] = False
 
     @cached_property
     def capabilities(self) -> Set[str]:
@@ -223,7 +223,7 @@ class Target(ABC):
         return self._members
 
     @property
-    def _selectable(self) -> Sequence[Member]:
+    def selectable_members(self) -> Sequence[Member]:
         """What faults can select: its members, or the far end of the links to an external service."""
         return self.members
 
@@ -237,50 +237,50 @@ class Target(ABC):
         `taken`: the ports on which other parts of the run listen.
         """
 
-    def _is_in_service(self) -> bool:
+    def is_in_service(self) -> bool:
         """False if its start succeeded without it running, as for an optional service that failed."""
         return True
 
-    def _ready_line(self) -> str:
+    def ready_line(self) -> str:
         """What is printed when it has started."""
         return f"{self.name} ready at {redact(self.address)}" if self.address else f"{self.name} ready"
 
-    def _reachability(self) -> Reachability:
+    def reachability(self) -> Reachability:
         """For an external service: how its clients' connections have fared. Errors: TargetError."""
         return Reachability()
 
-    def _routed_addresses(self) -> list[str]:
+    def routed_addresses(self) -> list[str]:
         """The addresses besides `address` that lead to it from the run's processes."""
         return []
 
-    def _published_addresses(self) -> dict[str, list[str]]:
+    def published_addresses(self) -> dict[str, list[str]]:
         """By member, the addresses of this machine that the run redirects to it."""
         return {}
 
-    def _split_folders(self) -> list[str]:
+    def split_folders(self) -> list[str]:
         """A clause for each folder that the user's services share, but that the run has separated."""
         return []
 
-    def _entrances(self) -> list[str] | None:
+    def load_entrances(self) -> list[str] | None:
         """For a target elsewhere: every numeric address that leads straight to it. None if they are not known."""
         return None
 
-    def _shared_entrances(self) -> Mapping[str, str]:
+    def shared_entrances(self) -> Mapping[str, str]:
         """See `TargetInfo.shared_entrances`."""
         return {}
 
-    def _not_restored(self) -> str:
+    def not_restored(self) -> str:
         """After `stop`: what the run has changed in a system that outlives it, and could not undo."""
         return ""
 
-    def _why_missed_by(self, host: str | None) -> str | None:
+    def why_missed_by(self, host: str | None) -> str | None:
         """Return why the plan's `host`, which has no reference, would miss it; "" if it may not, None if unknown.
 
         It is asked before and after the start. If a target answers, Locust's settings and web UI cannot set a host.
         """
         return None
 
-    def _permit(self, fault: FaultUse) -> None:  # noqa: B027  optional
+    def permit_fault(self, fault: FaultUse) -> None:  # noqa: B027  optional
         """Called on every target before each injection. Errors: TargetError if the fault must not be injected."""
 
     def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:

@@ -66,9 +66,9 @@ class NodeClock:
 
     def was_asked(self) -> bool:
         """Whether the node has asked for the time since it was set."""
-        return bool(self._readers())
+        return bool(self.readers())
 
-    def _readers(self) -> frozenset[int]:
+    def readers(self) -> frozenset[int]:
         """The inodes of the executables that have asked for the time since it was set."""
         return frozenset(SETTING.unpack_from(self._memory, self._place(self._current()))[3:]) - {0}
 

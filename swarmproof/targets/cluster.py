@@ -102,7 +102,7 @@ class ClusterMember(Member):
         with self.connect(STATUS_TIMEOUT_S) as connection:
             return connection.answers()
 
-    def _probe_health(self) -> str:
+    def probe_health(self) -> str:
         """Its cluster's `wait_until_all_answer` has asked for its status."""
         return ""
 
@@ -142,7 +142,7 @@ class ClusterTarget(Target):
         self._link_plans: list[LinkPlan] = []
         self.watch: ClusterWatch | None = None
         self._count = nodes
-        self._around = around
+        self.around = around
         self._arguments = arguments
         self._asked_ports = list(ports) if ports is not None else None
         self._members = self._make_members()
@@ -173,7 +173,7 @@ class ClusterTarget(Target):
         self, kind: type[M], node: int, port: int, peer_port: int, command: Sequence[str], **more: Any
     ) -> M:
         name = self._node_names()[node - 1]
-        return kind(node, name, port=port, peer_port=peer_port, command=command, around=self._around, **more)
+        return kind(node, name, port=port, peer_port=peer_port, command=command, around=self.around, **more)
 
     def _allocate(self, prefix: str, *, framed: bool = False) -> tuple[list[str], Sequence[int]]:
         """The nodes' names and client ports. Plans the client links and sets `address`, so call it first."""
@@ -194,12 +194,12 @@ class ClusterTarget(Target):
         self.address = prefix + ",".join(f"{LOOPBACK}:{port}" for port in ports)
 
     def _node_names(self) -> list[str]:
-        return node_names(self.name, self._count, "" if self._around.has_other_clusters else self.kind)
+        return node_names(self.name, self._count, "" if self.around.has_other_clusters else self.kind)
 
     def prepare(self) -> None:
         """Set up what the nodes need before they start. `start` calls it."""
-        if self._around.link_control is not None and self._link_plans:
-            self._around.link_control.open(LOOPBACK, self._link_plans)
+        if self.around.link_control is not None and self._link_plans:
+            self.around.link_control.open(LOOPBACK, self._link_plans)
 
     def _client_ports(self, names: Sequence[str], ports: Sequence[int], *, framed: bool = False) -> Sequence[int]:
         """Return the ports that clients connect to: those of the nodes, or of links in front of them."""
@@ -288,7 +288,7 @@ class ClusterTarget(Target):
         """Return the reason why `leader()` has returned None, for a message."""
         return "the cluster had no leader"
 
-    def _why_unobservable(self) -> str:
+    def why_unobservable(self) -> str:
         """Return why the nodes' status is missing through no fault of theirs; "" if it is not."""
         return ""
 
@@ -301,7 +301,7 @@ class ClusterTarget(Target):
         timeout_s = self.leader_within_s if timeout_s is None else timeout_s
         found = self.start_watching().wait_for_leader(timeout_s)
         if found is None:
-            logs = self._around.nodes_dir / f"{self._members[0].name[:-1]}*" / "log"
+            logs = self.around.nodes_dir / f"{self._members[0].name[:-1]}*" / "log"
             raise TargetNotReady(f"{self.name} elected no leader within {timeout_s:g} s; see {logs}")
         return found
 
@@ -337,8 +337,8 @@ class ClusterTarget(Target):
 
     def _start_once(self) -> None:
         self.prepare()
-        put_on_disks(self._members, self._around.disk, self._around.guard)
-        give_clocks(self._members, self._around.clock, self._around.guard)
+        put_on_disks(self._members, self.around.disk, self.around.guard)
+        give_clocks(self._members, self.around.clock, self.around.guard)
         for member in self._members:
             member.launch()
         for member in self._members:

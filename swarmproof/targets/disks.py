@@ -139,7 +139,7 @@ def settle_disks(members: "Sequence[Member]") -> None:
     """
     disks = [member.disk for member in members if member.disk is not None]
     for member in members:
-        member._settled_at_s = time.time()
+        member.settled_at_s = time.time()
     if disks:
         with ThreadPoolExecutor(len(disks)) as pool:
             list(pool.map(_sync_all, [disk.mount_point for disk in disks]))

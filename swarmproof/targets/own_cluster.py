@@ -76,9 +76,9 @@ class OwnMember(ClusterMember):
     def has_closed_its_port(self) -> bool:
         return not self.answers()
 
-    def _probe_health(self) -> str:
+    def probe_health(self) -> str:
         """Its status may come from a log, so its readiness check counts too."""
-        return Member._probe_health(self)
+        return Member.probe_health(self)
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
         return self.protocol(self.host, self.port, timeout_s)
@@ -143,7 +143,7 @@ class OwnCluster(ClusterTarget):
     users_roles: Callable[[], NodeSpec] | None = None
     #: A planned fault that needs a leader.
     leader_needed_by = ""
-    _cwd: Path | None = None
+    cwd: Path | None = None
     _helper: Node | None = None
     _sources: Sequence[Source] = ()
     _method = _users_error = ""
@@ -161,7 +161,7 @@ class OwnCluster(ClusterTarget):
     def start_watching(self) -> ClusterWatch:
         if self.watch is None:
             self._roles, self._sources = Roles(), self._choose_sources()
-            hub = self._around.hub
+            hub = self.around.hub
             with hub.inside(hub.PROBES) if hub else nullcontext():  # where no fault separates it from the nodes
                 self.watch = _ProcessWatch(self._members, self._sources, self._roles)
         return self.watch
@@ -186,7 +186,7 @@ class OwnCluster(ClusterTarget):
             return f"the log of {', '.join(behind)} could not be followed (log less, or use a `leader` command)"
         return super().why_leader_is_unknown()
 
-    def _why_unobservable(self) -> str:
+    def why_unobservable(self) -> str:
         if self._helper and self._helper.pid is None and any(isinstance(one, HelperSource) for one in self._sources):
             return f"the process that asks for the leader of {self.name} {self._helper.describe_end()}"
         return self.why_leader_is_unknown() if any(source.is_behind for source in self._sources) else ""
@@ -233,9 +233,9 @@ class OwnCluster(ClusterTarget):
         return NodeSpec(
             f"the `leader` command of {self.name}",
             own_program(role_server.__name__),
-            directory=self._around.nodes_dir / self.name / "leader",
+            directory=self.around.nodes_dir / self.name / "leader",
             env=own_environment() | {role_server.TASK: json.dumps(task)},
-            cwd=self._cwd,
+            cwd=self.cwd,
         )
 
     def _users_sources(self) -> Sequence[Source]:
@@ -246,8 +246,8 @@ class OwnCluster(ClusterTarget):
             return ()
 
     def _served_by(self, spec: NodeSpec) -> Sequence[Source]:
-        hub = self._around.hub
-        self._helper = helper = (hub.runtime(hub.PROBES) if hub else LocalRuntime(self._around.guard)).create(spec)
+        hub = self.around.hub
+        self._helper = helper = (hub.runtime(hub.PROBES) if hub else LocalRuntime(self.around.guard)).create(spec)
         helper.start()
         if port := int(helper.wait_for_line(role_server.READY_LINE, _LOADED_WITHIN_S)[1]):
             return [HelperSource(port, member.node_id) for member in self._members]

@@ -45,7 +45,7 @@ class ServiceLinks:
 
     def _ports(self, source: str, target: Target) -> dict[int, int]:
         ports: dict[int, int] = {}
-        for member in target._selectable:
+        for member in target.selectable_members:
             link = link_name(CLIENTS, member.name)
             if link in self._network.names and {target.name, member.name} & self._routes.get(source, set()):
                 ports |= self._branch(link, service_link(source, member.name))

@@ -70,7 +70,7 @@ class SimpleCluster(StoreTarget):
         rows = zip(names, ports, peer_ports, self._ways(names, peer_ports), strict=True)
         for number, (name, port, peer_port, ways) in enumerate(rows, start=1):
             peers = {other: f"{LOOPBACK}:{way}" for other, way in ways.items() if other != number}
-            data = (self._around.nodes_dir / name / "data").absolute()
+            data = (self.around.nodes_dir / name / "data").absolute()
             command = self.command(NodeLayout(number, name, LOOPBACK, port, peer_port, data, peers))
             members.append(self._new_member(member_class, number, port, peer_port, self._with_arguments(command)))
         return members

@@ -25,7 +25,7 @@ class StoreTarget(ClusterTarget):
     """A cluster that is probed through its client library. `settings` are the store's own, for each node."""
 
     def __init__(self, nodes: int, around: Context, *, settings: Mapping[str, Setting] | None = None, **more: Any):
-        self._around = around  # settings may depend on it
+        self.around = around  # settings may depend on it
         self._take_settings(settings or {})
         super().__init__(nodes, around, **more)
 

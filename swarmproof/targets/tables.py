@@ -99,25 +99,25 @@ class TargetTableBase(BaseModel):
     def check_command(self, text: str, kind: str) -> None:
         """Errors: ValueError if this command, of a target or fault of that kind, would miss the target."""
 
-    def _check_unrouted(self, command: str) -> None:
+    def check_unrouted(self, command: str) -> None:
         """Errors: ValueError if this command, whose connections are not redirected, would miss the target."""
 
-    def _preflight(self, faults: Sequence[FaultUse]) -> list[str]:
+    def preflight_faults(self, faults: Sequence[FaultUse]) -> list[str]:
         """Check that the plan may run, changing nothing, and return what it will touch. Errors: TargetError."""
         return []
 
-    def _check_version(self, version: Version) -> None:
+    def check_version(self, version: Version) -> None:
         """Errors: ValueError if a restart cannot deploy this version, which has a change or a migration."""
         raise ValueError(
             f"`{[*version.changes, 'migrate'][0]}` does not apply to a target of kind {self.kind}; "
             "only your own commands, compose services and Kubernetes workloads can be deployed"
         )
 
-    def _early_environment(self) -> dict[str, str]:
+    def early_environment(self) -> dict[str, str]:
         """Variables that keep a locustfile from the user's real system before the run exists. Errors: TargetError."""
         return {}
 
-    def _shared_by_runs(self, context: Context) -> AbstractContextManager[Mapping[str, str]]:
+    def shared_by_runs(self, context: Context) -> AbstractContextManager[Mapping[str, str]]:
         """Prepares what all runs of a search can share. Yields environment variables for them. Errors: TargetError."""
         return nullcontext({})
 
@@ -129,7 +129,7 @@ class TargetTableBase(BaseModel):
         """The table with its relative paths resolved against the plan's folder."""
         return self
 
-    def _why_uneven(self) -> str | None:
+    def why_uneven(self) -> str | None:
         """For pods, whose load is not measured: the setting that may leave some idle, or "". None for other members."""
         return None
 
@@ -143,7 +143,7 @@ class TargetTableBase(BaseModel):
         return SYSTEMS[self.kind].capabilities
 
     @property
-    def _outside_address(self) -> tuple[str, int] | None:
+    def outside_address(self) -> tuple[str, int] | None:
         """The host and port of a service that the plan does not start."""
         return None
 
@@ -153,7 +153,7 @@ class TargetTableBase(BaseModel):
         return frozenset()
 
     @property
-    def _callees(self) -> Set[str]:
+    def callees(self) -> Set[str]:
         """The targets that it seems to call without a reference. `explore` tries faults on those ways."""
         return frozenset()
 

@@ -42,7 +42,7 @@ def released(path):
         (Trace, (1, 200, set(), []), {"_body": b"a", "_repeated_body": b"b"}),
         (Trace, (1, 200, set(), []), {"has_turned_page": True, "_url": "/a"}),
         (Reading, dataclasses.astuple(Reading())[:9], {"_writes": {"keys": {}}}),
-        (Reading, dataclasses.astuple(Reading())[:9], {"_leaders": [2]}),
+        (Reading, dataclasses.astuple(Reading())[:9], {"leaders": [2]}),
         (Step, STEP, {"standard_error_per_s": 0.5, "fail_ratio": None}),
         (
             Step,

@@ -110,7 +110,7 @@ def test_no_limit_is_lost_between_the_plan_the_options_and_a_written_plan(limits
 
 def test_a_plan_states_a_range_as_a_list():
     plan = parse_plan(PLAN + 'rate = ["> 1000", { limit = "< 5000", abort = true }]', "plan")
-    assert [(one.sign, one.value, one.aborts) for one in plan._limits] == [(">", 1000, False), ("<", 5000, True)]
+    assert [(one.sign, one.value, one.aborts) for one in plan.limits] == [(">", 1000, False), ("<", 5000, True)]
 
 
 @pytest.mark.parametrize("text", ["rate < -100%", "fail_ratio > +100%"])

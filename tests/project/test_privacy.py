@@ -32,6 +32,16 @@ def test_uses_in_another_module_are_found(source: str, kinds: list[str]) -> None
 def test_the_exceptions_must_match_the_uses(tmp_path: Path, is_used: bool, is_listed: bool) -> None:
     (tmp_path / "scripts").mkdir()
     (tmp_path / "scripts/box.py").write_text(OWNER)
-    (tmp_path / "scripts/crate.py").write_text("box._size" if is_used else "")
-    (tmp_path / EXCEPTIONS).write_text("scripts/crate.py uses _size\n" if is_listed else "")
+    (tmp_path / "scripts/crate.py").write_text(
+        "class Crate(Box):\n def size(self): return self._size" if is_used else ""
+    )
+    (tmp_path / EXCEPTIONS).write_text("_size\n" if is_listed else "")
     assert len(check(tmp_path)) == (is_used != is_listed)
+    (tmp_path / "scripts/outsider.py").write_text("box._size")  # no exception covers this
+    assert len(check(tmp_path)) == (is_used != is_listed) + 1
+
+
+def test_a_library_member_with_one_of_our_names_is_allowed_only_where_it_is_listed() -> None:
+    sources = dict.fromkeys(("users/http/cookies.py", "users/crate.py"), "cookie._rest; row._replace()")
+    sources["swarmproof/box.py"] = "class Box: _rest = _replace = None"
+    assert violations(sources) == {("users/crate.py", "uses", "_rest")}

@@ -74,12 +74,12 @@ def test_a_users_own_file_is_not_taken_for_the_scenario_of_its_name(name: str, t
 
 def test_a_host_must_lead_to_the_run_if_its_targets_have_only_routed_ports() -> None:
     routed: Any = SimpleNamespace(
-        capabilities=(), _is_only_routed=True, _routed_addresses=lambda: ["tcp://127.0.0.1:19010"]
+        capabilities=(), is_only_routed=True, routed_addresses=lambda: ["tcp://127.0.0.1:19010"]
     )
-    external: Any = SimpleNamespace(capabilities={"external"}, _routed_addresses=list)
+    external: Any = SimpleNamespace(capabilities={"external"}, routed_addresses=list)
     with pytest.raises(TargetError):
         refuse_unrouted_host("http://localhost:1", {}, [routed, external])
-    direct: Any = SimpleNamespace(capabilities=(), _is_only_routed=False)
+    direct: Any = SimpleNamespace(capabilities=(), is_only_routed=False)
     refuse_unrouted_host("http://127.0.0.1:19010", {}, [routed])
     refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed, direct])
     with pytest.raises(TargetError):

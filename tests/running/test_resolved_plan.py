@@ -104,14 +104,14 @@ def test_the_command_resolves_each_part_once(options: list[str], tmp_path: Path)
 
 def test_copies_of_a_plan_share_the_analysis_of_its_targets() -> None:
     plan = parse_plan(SERVICES, "plan")
-    services = plan._services
-    assert override(plan, Overrides(users=3, faults=["kill f00d @1s"]))._services is services
+    services = plan.services
+    assert override(plan, Overrides(users=3, faults=["kill f00d @1s"])).services is services
     assert candidates_of(plan, set(), all_faults=False)
     assert len(services.aims._faults) > 10  # `explore` resolved its candidates here
     assert plan == parse_plan(SERVICES, "plan")
     fewer = plan.model_copy(update={"target": plan.target[:1]})
-    assert list(fewer._services.graph.dependencies) == ["envelope"]
-    assert plan._services is services
+    assert list(fewer.services.graph.dependencies) == ["envelope"]
+    assert plan.services is services
 
 
 def test_the_resolved_plan_has_each_faults_targets_and_equips_only_those() -> None:

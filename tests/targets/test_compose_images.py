@@ -32,4 +32,4 @@ def test_the_source_is_built_or_the_run_warns(monkeypatch, tmp_path, *, keys, we
     copy = isolate(table.definition, "run", {}, {"web": {}, "other": {}})["services"]["web"]
     assert ("build" in copy, copy["image"]) == (is_built, "run-0" if is_built else "shop/web")
     assert bool(table.warnings({})) != is_built
-    assert bool(table._preflight(())) == (is_built and not keys)
+    assert bool(table.preflight_faults(())) == (is_built and not keys)

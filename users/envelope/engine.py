@@ -87,7 +87,7 @@ class EnvelopeEngineConnection(StreamConnection):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        size_bytes: int = self.client.user._payload_bytes
+        size_bytes: int = self.client.user.chosen_payload_bytes
         self._size_bytes = size_bytes
         codec: Codec = self.client.codec
         self._fast_path = self._columns.fast_path_of(EnvelopeFastPath, size_bytes, self.tally(NAME, size_bytes), codec)

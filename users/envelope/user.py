@@ -176,8 +176,8 @@ class EnvelopeUser(ConnectionHooks, ProtocolUser):
 
     def configure(self, parsed_options: Any) -> None:
         most = min(layout_of(self, parsed_options).max_payload_bytes, options.MAX_PAYLOAD_BYTES)
-        self._payload_bytes: int = options.payload_bytes(parsed_options, most)
-        self._payloads = Payloads(self._payload_bytes)
+        self.chosen_payload_bytes: int = options.payload_bytes(parsed_options, most)
+        self._payloads = Payloads(self.chosen_payload_bytes)
 
     def engine_connection_class(self) -> type[EngineConnection]:
         return EnvelopeEngineConnection

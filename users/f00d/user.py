@@ -158,7 +158,7 @@ class F00DClient(Client):
     def for_lane(self, user: Any) -> Self:
         lane = super().for_lane(user)
         if not self._reuses:
-            lane.connection = lane._connection_to(self._endpoint)
+            lane.connection = lane.make_connection_to(self._endpoint)
         return lane
 
     @property

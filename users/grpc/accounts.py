@@ -163,7 +163,7 @@ class LoadAccounts(Accounts):
                 recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns, rpc.head_ns)
         elif has_failed and failure is not None:
             self._note_violation(rpc)
-            recording._fail_afterwards(rpc.method.path, rpc.head_ns, failure)
+            recording.turn_into_failure(rpc.method.path, rpc.head_ns, failure)
         if has_failed:
             (life.fail if isinstance(failure, BadStatus) else life.cut)(rpc.return_ns)
         elif failure is None or isinstance(failure, BadStatus):

@@ -191,7 +191,7 @@ class BackgroundRpc(Rpc):
                 self._limit_silence()
                 self._may_send.clear()
                 self._may_send.wait()
-            elif len(self.connection._unsent) > MAX_UNSENT_BYTES:
+            elif len(self.connection.unsent) > MAX_UNSENT_BYTES:
                 self._limit_silence()
                 gevent.sleep(_UNSENT_POLL_S)
             else:

@@ -21,34 +21,34 @@ _STATUS_CODES: Final = {code: grpc.StatusCode[code.name] for code in Code}
 
 
 class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
-    """A call that is over. `_wait` is what a running one changes."""
+    """A call that is over. `wait_for_end` is what a running one changes."""
 
     def __init__(self, rpc: Rpc) -> None:
-        self._rpc = rpc
+        self.rpc = rpc
 
-    def _wait(self, timeout: float | None = None) -> None:
+    def wait_for_end(self, timeout: float | None = None) -> None:
         """Return once the call is over. Raises grpc.FutureTimeoutError."""
 
     def initial_metadata(self) -> tuple[Metadatum, ...]:
-        return metadata_in(self._rpc.head or [])
+        return metadata_in(self.rpc.head or [])
 
     def trailing_metadata(self) -> tuple[Metadatum, ...]:
-        self._wait()
-        return metadata_in(self._rpc.trailers or [])
+        self.wait_for_end()
+        return metadata_in(self.rpc.trailers or [])
 
     def code(self) -> Any:
-        self._wait()
-        return _STATUS_CODES[status_of(self._rpc.failure)[0]]
+        self.wait_for_end()
+        return _STATUS_CODES[status_of(self.rpc.failure)[0]]
 
     def details(self) -> str:
-        self._wait()
-        return status_of(self._rpc.failure)[1]
+        self.wait_for_end()
+        return status_of(self.rpc.failure)[1]
 
     def debug_error_string(self) -> str:
-        return f"{self._rpc.method.path}: {self.code().name}: {self.details()}"
+        return f"{self.rpc.method.path}: {self.code().name}: {self.details()}"
 
     def time_remaining(self) -> float | None:
-        return max(0.0, (self._rpc.expires_ns - monotonic_ns()) / 1e9) if self._rpc.expires_ns else None
+        return max(0.0, (self.rpc.expires_ns - monotonic_ns()) / 1e9) if self.rpc.expires_ns else None
 
     def done(self) -> bool:
         return True
@@ -62,7 +62,7 @@ class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
         return False
 
     def cancelled(self) -> bool:
-        return isinstance(self._rpc.failure, Cancelled)
+        return isinstance(self.rpc.failure, Cancelled)
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
         return False
@@ -72,15 +72,15 @@ class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
             fn(self)
 
     def exception(self, timeout: float | None = None) -> "RpcError | None":
-        self._wait(timeout)
-        if self.cancelled() and not self._rpc.server.is_abandoned:
+        self.wait_for_end(timeout)
+        if self.cancelled() and not self.rpc.server.is_abandoned:
             raise grpc.FutureCancelledError
-        return None if self._rpc.failure is None else error_of(self._rpc)
+        return None if self.rpc.failure is None else error_of(self.rpc)
 
     def result(self, timeout: float | None = None) -> Any:
         if (error := self.exception(timeout)) is not None:
             raise error
-        return self._rpc.response
+        return self.rpc.response
 
     def traceback(self, timeout: float | None = None) -> TracebackType | None:
         try:
@@ -122,7 +122,7 @@ def raising_plainly(on_start: Callable[[], None]) -> Callable[[], None]:
         try:
             on_start()
         except CallError as error:
-            raise RpcError(error._rpc).with_traceback(error.__traceback__) from None
+            raise RpcError(error.rpc).with_traceback(error.__traceback__) from None
 
     return start
 
@@ -130,16 +130,16 @@ def raising_plainly(on_start: Callable[[], None]) -> Callable[[], None]:
 class RunningCall(Call):
     """A future for a single response."""
 
-    _rpc: BackgroundRpc
+    rpc: BackgroundRpc
 
     def __init__(self, rpc: BackgroundRpc, accounts: Accounts) -> None:
-        self._rpc = rpc
+        self.rpc = rpc
         self._accounts = accounts
         #: Whether the script's latest wait for it ended by a timeout.
         self._is_overdue = False
 
     def _wait_until(self, is_reached: Callable[[], object], timeout: float | None = None) -> None:
-        rpc = self._rpc
+        rpc = self.rpc
         if not (rpc.is_done or is_reached()):
             give_up_s = None if timeout is None else monotonic() + timeout
             try:
@@ -155,26 +155,26 @@ class RunningCall(Call):
             ending, rpc.ending = rpc.ending, None
             raise ending
 
-    def _wait(self, timeout: float | None = None) -> None:
+    def wait_for_end(self, timeout: float | None = None) -> None:
         self._wait_until(lambda: False, timeout)
 
     def initial_metadata(self) -> tuple[Metadatum, ...]:
-        self._wait_until(lambda: self._rpc.head is not None)
+        self._wait_until(lambda: self.rpc.head is not None)
         return super().initial_metadata()
 
     def done(self) -> bool:
-        return self._rpc.is_done or self.cancelled()
+        return self.rpc.is_done or self.cancelled()
 
     def cancel(self) -> bool:
-        return self._rpc.stop(self._cancellation())
+        return self.rpc.stop(self._cancellation())
 
     def _cancellation(self) -> Cancelled:
         return GivenUp() if self._is_overdue else Cancelled()
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
-        if not self._rpc.is_done:
-            self._rpc.callbacks.append(callback)
-        return not self._rpc.is_done
+        if not self.rpc.is_done:
+            self.rpc.callbacks.append(callback)
+        return not self.rpc.is_done
 
 
 class StreamingCall(RunningCall):
@@ -184,14 +184,14 @@ class StreamingCall(RunningCall):
         return self
 
     def __next__(self) -> Any:
-        rpc = self._rpc
+        rpc = self.rpc
         if not rpc.messages:
             self._wait_until(rpc.messages.__len__)
         if rpc.messages:
             try:
                 return rpc.take()
             except CallFailure:
-                self._wait()
+                self.wait_for_end()
         if rpc.failure is None:
             raise StopIteration
         raise error_of(rpc)
@@ -199,6 +199,6 @@ class StreamingCall(RunningCall):
     next = __next__
 
     def __del__(self) -> None:
-        rpc = self._rpc
+        rpc = self.rpc
         if not rpc.is_done:  # the garbage collector may run anywhere, so this is left to the event loop
             gevent.get_hub().loop.run_callback(rpc.stop, self._cancellation())

@@ -101,7 +101,7 @@ class Channel(grpc.Channel):  # type: ignore[misc]
         try:
             yield
         except RpcError as error:
-            if not (error._rpc.is_expected and Code[error.code().name] in wanted):
+            if not (error.rpc.is_expected and Code[error.code().name] in wanted):
                 raise
         finally:
             del self._expected[current]
@@ -245,12 +245,12 @@ class StreamUnary(_MultiCallable, grpc.StreamUnaryMultiCallable):  # type: ignor
     def with_call(self, request_iterator: Any, *arguments: Any, **options: Any) -> tuple[Any, Call]:
         call = self._start(request_iterator, *arguments, **options)
         try:
-            call._wait()
+            call.wait_for_end()
         finally:
             call.cancel()  # if the wait was interrupted
-        if call._rpc.failure is not None:
-            raise error_of(call._rpc)
-        return call._rpc.response, call
+        if call.rpc.failure is not None:
+            raise error_of(call.rpc)
+        return call.rpc.response, call
 
     def __call__(self, request_iterator: Any, *arguments: Any, **options: Any) -> Any:
         return self.with_call(request_iterator, *arguments, **options)[0]

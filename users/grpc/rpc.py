@@ -272,7 +272,7 @@ class Rpc(Exchange):
 
     def on_abandoned(self) -> None:
         self._end(Cancelled(), monotonic_ns())
-        self.connection._loop.run_callback(self.connection._settle)
+        self.connection.event_loop.run_callback(self.connection.settle)
 
     def _end(self, failure: RequestFailure | None, return_ns: int) -> None:
         self.failure, self.is_over, self.return_ns = failure and self._named(failure), True, return_ns

@@ -178,7 +178,7 @@ class HttpEngineConnection(StreamConnection):
     def _dial(self, timeout_s: float) -> None:
         with dialling:
             sock, tls = connect(self.endpoint, self.client.terms, timeout_s)
-            self._start(sock, tls, self.client._session())
+            self._start(sock, tls, self.client.make_protocol_session())
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)

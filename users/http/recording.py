@@ -56,7 +56,7 @@ class HttpRecording(Recording):
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int, first_byte_ns: int = 0
     ) -> bool:
         """Add a success to its batch. False, with nothing recorded, if a listener needs Locust's event for it."""
-        if self._listeners != self._locust_alone:
+        if self.listeners != self.locust_alone:
             return False
         if self.breaker is not None:
             self.breaker.succeeded()
@@ -90,7 +90,7 @@ class HttpRecording(Recording):
         if failure is not None:
             self._note_failure(failure)
         self._record(self.operation(name), *times, OK if failure is None else FAILED)
-        add_time(self._first_byte_metric(name), response._first_byte_ns)
+        add_time(self._first_byte_metric(name), response.first_byte_ns)
         self._fire(
             request_type=self.request_type,
             name=name,
@@ -106,7 +106,7 @@ class HttpRecording(Recording):
 
     def fail_afterwards(self, name: str, return_ns: int, failure: Exception) -> None:
         """Turn a request that was counted as a success into a failure. Locust's event is not fired again."""
-        self._fail_afterwards(name, return_ns, failure)
+        self.turn_into_failure(name, return_ns, failure)
 
     def violation(self, kind: str, name: str, detail: str, *, request_id: Any, **others: Any) -> None:
         """Its request is named by the digits that it went with, which are in the server's log too."""
@@ -132,7 +132,7 @@ class HttpRecording(Recording):
     @property
     def is_quiet(self) -> bool:
         """Whether nobody but Locust's statistics listens to its request event."""
-        return self._listeners == self._locust_alone
+        return self.listeners == self.locust_alone
 
 
 def recording_of(environment: Any, method: str, host: str) -> HttpRecording:

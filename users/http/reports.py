@@ -50,7 +50,7 @@ class RequestReport:
         self._times = times
         self._context = context
         self._meta: dict[str, Any] | None = None
-        self._cut: Exception | None = None
+        self.cut: Exception | None = None
         #: Once it has been sent: its recording, name and end, and whether it was a success.
         self._sent: tuple[HttpRecording, str, int, bool] | None = None
 
@@ -82,11 +82,11 @@ class RequestReport:
             return
         name, times, meta = self._name, self._times, self._meta
         extra = None
-        if failure is None and response._is_diverted:
+        if failure is None and response.is_diverted:
             recorder.evidence.count_diversion(recording.operation(name if meta is None else meta["name"]))
         if meta is None:
             self._sent = recording, name, times[2], failure is None
-            first_byte_ns = response._first_byte_ns
+            first_byte_ns = response.first_byte_ns
             if failure is None and first_byte_ns >= 0 and recording.count(name, *times, response.length, first_byte_ns):
                 return
             length, context, url = response.length, self._context(), response.asked_url
@@ -107,7 +107,7 @@ class RequestReport:
     def cut_short(self, failure: Exception) -> None:
         """Its streamed body has broken off. The request fails at this moment, and keeps the time to its head."""
         if self._recording is not None:  # its block is still open
-            self._cut = failure
+            self.cut = failure
             intended_ns, call_ns, return_ns = self._times
             later_ns = monotonic_ns() - return_ns
             self._times = intended_ns + later_ns, call_ns + later_ns, return_ns + later_ns
@@ -128,20 +128,20 @@ class CaughtResponse:
 
     _manual_result: Exception | bool | None = None
     _entered = False
-    _is_streamed: bool
-    #: Made only when needed: most blocks just count a success. Until then `_unreported` has its arguments.
-    _report: RequestReport | None = None
-    _unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
+    is_streamed: bool
+    #: Made only when needed: most blocks just count a success. Until then `unreported` has its arguments.
+    request_report: RequestReport | None = None
+    unreported: tuple[HttpRecording, str, int, int, int, int, Any]  # name, three times, length, user
     _is_counted = False
-    _first_byte_ns: int
+    first_byte_ns: int
     error: Exception | None
 
     def _full_report(self) -> RequestReport:
-        if self._report is None:
-            recording, name, intended_ns, call_ns, return_ns, _, user = self._unreported
+        if self.request_report is None:
+            recording, name, intended_ns, call_ns, return_ns, _, user = self.unreported
             times = intended_ns, call_ns, return_ns
-            self._report = RequestReport(None if self._is_counted else recording, name, times, user.context)
-        return self._report
+            self.request_report = RequestReport(None if self._is_counted else recording, name, times, user.context)
+        return self.request_report
 
     @property
     def request_meta(self) -> dict[str, Any]:
@@ -154,9 +154,9 @@ class CaughtResponse:
 
     def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
         result = self._manual_result
-        if exc is None and self._report is None and (result is True or (result is None and self.error is None)):
-            recording, name, intended_ns, call_ns, return_ns, length, _ = self._unreported
-            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length, self._first_byte_ns):
+        if exc is None and self.request_report is None and (result is True or (result is None and self.error is None)):
+            recording, name, intended_ns, call_ns, return_ns, length, _ = self.unreported
+            if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length, self.first_byte_ns):
                 self._is_counted = True
                 return True
         report = self._full_report()
@@ -166,18 +166,18 @@ class CaughtResponse:
         if exc is None:
             report.send(self, self.error or report.exception)
             return True
-        if isinstance(value, ResponseError) or value is report._cut:
+        if isinstance(value, ResponseError) or value is report.cut:
             report.send(self, value)
-            return value is not report._cut
+            return value is not report.cut
         # A stream that is open when its user is stopped was answered.
-        is_open = self._is_streamed and isinstance(value, GreenletExit)
+        is_open = self.is_streamed and isinstance(value, GreenletExit)
         if is_open or (isinstance(value, StopUser) and self.error is not None):
             report.send(self, self.error)
         else:
-            report.raised(value, self._first_byte_ns)
+            report.raised(value, self.first_byte_ns)
         return False
 
-    def _withdraw_success(self) -> None:
+    def withdraw_success(self) -> None:
         """Its body has broken off, so an earlier `success()` was only about the head."""
         if self._manual_result is True:
             self._manual_result = None

@@ -89,25 +89,25 @@ class Response:
     encoding: str | None = None
     error: Exception | None = None
     _headers: Any = None
-    _body = NO_BODY  # that was sent
-    _is_diverted = False  # a redirect led to a login, maintenance or error page
-    _is_streamed = _has_events = False
+    sent_body = NO_BODY  # that was sent
+    is_diverted = False  # a redirect led to a login, maintenance or error page
+    is_streamed = _has_events = False
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.
-    _template: Template
-    _head: Head | None
-    _data: bytes | None
-    _elapsed_ns: int
-    _first_byte_ns: int
+    request_template: Template
+    parsed_head: Head | None
+    received_data: bytes | None
+    elapsed_ns: int
+    first_byte_ns: int
 
     @classmethod
     def of(cls, template: Template, head: Head | None, data: bytes | None, start: int, elapsed_ns: int) -> Self:
         """Build a response whose body is `data[start:]`. `head` and `data` are None if nothing arrived."""
         response = cls()
-        response._template = template
-        response._head = head
-        response._data = data and data[start:]
-        response._elapsed_ns = response._first_byte_ns = elapsed_ns
+        response.request_template = template
+        response.parsed_head = head
+        response.received_data = data and data[start:]
+        response.elapsed_ns = response.first_byte_ns = elapsed_ns
         return response
 
     # -- what came -------------------------------------------------------------------------------------------------
@@ -115,12 +115,12 @@ class Response:
     @property
     def content(self) -> bytes | None:
         """The body as bytes, decompressed; None if no response arrived."""
-        return self._data
+        return self.received_data
 
     @property
     def status_code(self) -> int:
         """The HTTP status, or 0 if no response arrived."""
-        return 0 if self._head is None else self._head.status
+        return 0 if self.parsed_head is None else self.parsed_head.status
 
     @cached_property
     def history(self) -> list["Response"]:
@@ -143,7 +143,7 @@ class Response:
 
     def __len__(self) -> int:
         """Return the Content-Length if there is one, otherwise the size of the body."""
-        return self._head.size if self._head is not None and self._head.size >= 0 else self.length
+        return self.parsed_head.size if self.parsed_head is not None and self.parsed_head.size >= 0 else self.length
 
     def __bool__(self) -> bool:
         return True
@@ -161,18 +161,18 @@ class Response:
     @property
     def reason(self) -> str:
         """The reason phrase of the status line, such as "Not Found"; "" if no response arrived."""
-        return "" if self._head is None else self._head.reason
+        return "" if self.parsed_head is None else self.parsed_head.reason
 
     @property
     def http_version(self) -> str:
         """The protocol of this response, such as "HTTP/1.1" or "HTTP/2"; "" if no response arrived."""
-        return "" if self._head is None else self._head.version
+        return "" if self.parsed_head is None else self.parsed_head.version
 
     @property
     def headers(self) -> Any:
         """The headers as a case-insensitive mapping; None if no response arrived."""
-        if self._headers is None and self._head is not None:
-            fields = self._head.fields
+        if self._headers is None and self.parsed_head is not None:
+            fields = self.parsed_head.fields
             # Headers stores each field under its lower-case name. Filling it directly saves a call per field.
             stored = {field[0].lower(): field for field in fields}
             if len(stored) == len(fields):
@@ -191,8 +191,8 @@ class Response:
         content = self.content
         if content is None:
             return None
-        if self.encoding is None and self._head is not None:
-            self.encoding = _charset(self._head.content_type) or _guess_charset(content)
+        if self.encoding is None and self.parsed_head is not None:
+            self.encoding = _charset(self.parsed_head.content_type) or _guess_charset(content)
         return None if self.encoding is None else str(content, self.encoding, "replace")
 
     def json(self, **options: Any) -> Any:
@@ -202,8 +202,8 @@ class Response:
         """
         content, encoding = self.content, self.encoding
         if content and not options:
-            if encoding is None and self._head is not None:
-                encoding = self.encoding = _charset(self._head.content_type)
+            if encoding is None and self.parsed_head is not None:
+                encoding = self.encoding = _charset(self.parsed_head.content_type)
             if encoding in _UTF_8 or encoding is None or (encoding in _ASCII_SUPERSETS and content.isascii()):
                 try:
                     return load_as_stdlib(content)
@@ -215,30 +215,30 @@ class Response:
     def cookies(self) -> RequestsCookieJar:
         """The cookies that this response sets."""
         jar = RequestsCookieJar()
-        if self._head is not None:
-            for cookie in cookies_of(self._template.url, self._head.fields):
+        if self.parsed_head is not None:
+            for cookie in cookies_of(self.request_template.url, self.parsed_head.fields):
                 jar.set_cookie(cookie)
         return jar
 
     @property
     def elapsed(self) -> timedelta:
         """The time from sending the first byte to the end of the response; with `stream=True`, to its headers."""
-        return timedelta(microseconds=self._elapsed_ns / 1_000)
+        return timedelta(microseconds=self.elapsed_ns / 1_000)
 
     @property
     def time_to_first_byte(self) -> timedelta | None:
         """The part of `elapsed` until the response began to arrive; None if no response arrived."""
-        return None if self._head is None else timedelta(microseconds=self._first_byte_ns / 1_000)
+        return None if self.parsed_head is None else timedelta(microseconds=self.first_byte_ns / 1_000)
 
     @property
     def request(self) -> Request:
         """The request that this response answers; after redirects, the last one."""
-        return Request(self._template, self._body)
+        return Request(self.request_template, self.sent_body)
 
     @property
     def url(self) -> str:
         """The URL of this response; after redirects, the last one."""
-        return self._template.url
+        return self.request_template.url
 
     @property
     def asked_url(self) -> str:
@@ -327,7 +327,7 @@ class Response:
         if self.error is not None:
             stream.close()
             if isinstance(self, CaughtResponse):
-                self._full_report()._cut = self.error  # the block reports it, and not an error of the script
+                self._full_report().cut = self.error  # the block reports it, and not an error of the script
             raise self.error
         if stream.life is not None:
             stream.life.expect_events()
@@ -338,7 +338,7 @@ class Response:
         return timed_events(stream, self.release)
 
     def _content_type(self) -> str:
-        return "" if self._head is None else self._head.content_type.decode("latin-1")
+        return "" if self.parsed_head is None else self.parsed_head.content_type.decode("latin-1")
 
     def success(self) -> None:
         """Raise LocustError: only a request with `catch_response=True` can be marked as a success."""
@@ -368,31 +368,31 @@ def _as_text(piece: bytes, wanted: bool) -> str | bytes:
 class StreamedResponse(Response):
     """The response to a request with `stream=True`, whose body is read as it arrives."""
 
-    _stream: Stream
-    _is_streamed = True
+    body_stream: Stream
+    is_streamed = True
 
     @cached_property
     def stream(self) -> Stream:
         """The body as a file-like object, whose reads wait for data and may raise RequestFailure."""
-        return self._stream
+        return self.body_stream
 
     @property
     def length(self) -> int:
         """The Content-Length in bytes, or 0 without one, because the body may not have arrived yet."""
-        return max(0, self._head.size) if self._head is not None else 0
+        return max(0, self.parsed_head.size) if self.parsed_head is not None else 0
 
     @property
     def content(self) -> bytes:
         """The unread part of the body. Waits until it has arrived, and raises RequestFailure if that fails."""
         if "_whole" not in self.__dict__:
-            self._whole = self._stream.read()
+            self._whole = self.body_stream.read()
         return self._whole
 
     def _pieces(self, size_bytes: int) -> Iterator[bytes]:
-        while piece := self._stream.read1(size_bytes):
+        while piece := self.body_stream.read1(size_bytes):
             yield piece
 
-    def _report_failure_to(self, report: RequestReport) -> None:
+    def report_failure_to(self, report: RequestReport) -> None:
         """Begin the life of the stream, and make a body that breaks off fail the request."""
         response = ref(self)  # a cycle would keep the connection until the garbage collector runs
 
@@ -401,14 +401,14 @@ class StreamedResponse(Response):
             if (alive := response()) is not None:
                 alive.error = alive.error or failure
                 if isinstance(alive, CaughtResponse):
-                    alive._withdraw_success()
+                    alive.withdraw_success()
 
-        self._stream.on_failure = on_failure
+        self.body_stream.on_failure = on_failure
         if self.status_code < 400 and (life := report.begin_stream()):
-            self._stream.follow(life, has_events=is_event_stream(self._content_type()))
+            self.body_stream.follow(life, has_events=is_event_stream(self._content_type()))
 
     def __del__(self) -> None:
-        self._stream.close()
+        self.body_stream.close()
 
 
 class ResponseContextManager(CaughtResponse, Response):
@@ -419,12 +419,12 @@ class StreamedContextManager(CaughtResponse, StreamedResponse):
     """The response with both `catch_response=True` and `stream=True`."""
 
     def __enter__(self) -> Any:
-        if (life := self._stream.life) is not None:
+        if (life := self.body_stream.life) is not None:
             life.is_in_block = True
         return super().__enter__()
 
     def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
-        if (life := self._stream.life) is not None:
+        if (life := self.body_stream.life) is not None:
             life.end_block(
                 has_failed=fails_block(self._manual_result, self.error or self._full_report().exception, value)
             )

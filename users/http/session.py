@@ -184,17 +184,17 @@ class FastHttpSession(SessionState):
                     call_ns, return_ns = call.call_ns, call.return_ns
                     pace.returned(return_ns)
                     response: Any = ResponseContextManager() if catch_response else Response()
-                    response._template = template
-                    response._head = head
-                    response._data = content
-                    response._elapsed_ns = return_ns - call_ns
-                    response._first_byte_ns = first_byte_ns = (call.first_byte_ns or return_ns) - call_ns
-                    response._body = body
+                    response.request_template = template
+                    response.parsed_head = head
+                    response.received_data = content
+                    response.elapsed_ns = return_ns - call_ns
+                    response.first_byte_ns = first_byte_ns = (call.first_byte_ns or return_ns) - call_ns
+                    response.sent_body = body
                     if not catch_response:
                         if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):
                             return response
-                    elif not context and recording._listeners == recording._locust_alone:
-                        response._unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
+                    elif not context and recording.listeners == recording.locust_alone:
+                        response.unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
                         return response
                     manner = Manner(recording, name, catch_response, context)
                     return self._tell(manner, (intended_ns, call_ns, return_ns), response)
@@ -250,7 +250,7 @@ class FastHttpSession(SessionState):
         if response is None:
             assert failure is not None
             response = self._without_answer(trip, failure)
-            response._first_byte_ns = self._first_byte_ns(trip, failure)
+            response.first_byte_ns = self._first_byte_ns(trip, failure)
             if isinstance(failure, ConnectFailed):
                 self.pace.refused()  # a user without think time would do nothing but knock
             elif isinstance(failure, Malformed):
@@ -265,8 +265,8 @@ class FastHttpSession(SessionState):
         else:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
             if trip.answer and (trip.history or trip.answer.head.location):
-                response._is_diverted = is_diverted(trip.template.url, trip.answer.head.location or response.url)
-        if trip.streams and response.error is not None and not (response._is_streamed and response.ok):
+                response.is_diverted = is_diverted(trip.template.url, trip.answer.head.location or response.url)
+        if trip.streams and response.error is not None and not (response.is_streamed and response.ok):
             is_timeout = isinstance(failure, ReplyTimeout)
             never_began(recording.operation(manner.name), intended_ns, return_ns, is_timeout=is_timeout)
         return self._tell(manner, (intended_ns, trip.call_ns or intended_ns, return_ns), response)
@@ -281,20 +281,20 @@ class FastHttpSession(SessionState):
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
         caught: Any = response
-        if recording and response.error is None and type(response) is Response and not response._is_diverted:
+        if recording and response.error is None and type(response) is Response and not response.is_diverted:
             if not is_caught:
-                if recording.count(name, *times, response.length, response._first_byte_ns):
+                if recording.count(name, *times, response.length, response.first_byte_ns):
                     return response
             elif not context and recording.is_quiet:
                 caught.__class__ = ResponseContextManager
-                caught._unreported = recording, name, *times, response.length, self.user
+                caught.unreported = recording, name, *times, response.length, self.user
                 return caught
         of_user = self.user.context
         if is_caught and recording is not None and not recording.is_quiet:
             of_user = dict(of_user()).copy  # as it is now: the with-block may change it
         report = RequestReport(recording, name, times, partial(_both, of_user, context) if context else of_user)
         if isinstance(response, StreamedResponse):
-            response._report_failure_to(report)
+            response.report_failure_to(report)
         if not is_caught:
             report.send(response, response.error)
             return response
@@ -302,7 +302,7 @@ class FastHttpSession(SessionState):
             caught.__class__ = StreamedContextManager
         elif type(response) is Response:
             caught.__class__ = ResponseContextManager
-        caught._report = report
+        caught.request_report = report
         return caught
 
     def _response(self, trip: Trip, answer: Answer) -> Response:
@@ -311,12 +311,12 @@ class FastHttpSession(SessionState):
         response: Response
         if answer.stream is not None:
             response = streamed = StreamedResponse.of(template, head, None, 0, elapsed_ns)
-            streamed._stream = answer.stream
+            streamed.body_stream = answer.stream
         else:
             most_bytes = self._pool.terms.most_body_bytes
             body = decode(answer.body, head.encoding, most_bytes) if head.encoding else answer.body
             response = Response.of(template, head, body, 0, elapsed_ns)
-        response._body, response._first_byte_ns = sent_body, trip.first_byte_ns - trip.call_ns
+        response.sent_body, response.first_byte_ns = sent_body, trip.first_byte_ns - trip.call_ns
         if trip.history:
             response.history = [Response.of(one, sent.head, sent.body, 0, 0) for one, sent in trip.history]
         return response
@@ -329,7 +329,7 @@ class FastHttpSession(SessionState):
     def _without_answer(trip: Trip, failure: RequestFailure) -> Response:
         """Return the `Response` of a request that got none: its status is 0, and `error` is the failure."""
         response = Response.of(trip.template, None, None, 0, 0)
-        response._body, response.error = trip.body, failure
+        response.sent_body, response.error = trip.body, failure
         return response
 
 

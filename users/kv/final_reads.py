@@ -209,7 +209,7 @@ def _wait_for_positions(readers: Sequence[Reader], reading: Reading) -> bool:
     standings = dict(zip(behind, at_each(behind, Reader.standing), strict=True))
     leaders = {reader: one for reader, one in standings.items() if one is not None and one.leads}
     serving = [reader for reader in leaders if reader.is_up]  # the others may lead other shards
-    reading._leaders = [reader.number for reader in sorted(serving, key=lambda reader: -leaders[reader].term)]
+    reading.leaders = [reader.number for reader in sorted(serving, key=lambda reader: -leaders[reader].term)]
     term = max((one.term for one in leaders.values()), default=0)
     newest = [reader for reader, one in leaders.items() if one.term == term]
     if len(newest) != 1 or any(one is None and reader.is_up for reader, one in standings.items()):

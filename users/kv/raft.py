@@ -147,7 +147,7 @@ def client_at(user: Any, target: Host) -> RaftKvClient:
 def _store_address(user_class: type[KvUser], environment: Any) -> tuple[Host, Login] | None:
     """The class's host, if its system has a client of its own. Raises BadHost."""
     parsed, option = environment.parsed_options, user_class.host_option
-    url = user_class._host_text(environment)
+    url = user_class.resolved_host_text(environment)
     scheme, has_tls = resolve_scheme(url.partition("://")[0])
     if not scheme_of(scheme).client:
         return None

@@ -27,7 +27,7 @@ class Reading:
     late: set[int] = field(default_factory=set)
     unread: dict[int, str] = field(default_factory=dict)
     #: The nodes that said that they lead, the one with the highest term first.
-    _leaders: list[int] = field(default_factory=list)
+    leaders: list[int] = field(default_factory=list)
     _writes: dict[str, dict[str, list[Write]]] = field(default_factory=dict)
 
     def backlog(self, shown: Mapping[str, Any]) -> Backlog:
@@ -42,7 +42,7 @@ class Reading:
         gaps = FinalRead(
             late=[f"n{number}" for number in sorted(self.late)],
             outdated_nodes=sorted(self.late),
-            leaders=[f"n{number}" for number in self._leaders if self.late.intersection(self._leaders)],
+            leaders=[f"n{number}" for number in self.leaders if self.late.intersection(self.leaders)],
             unread={f"n{number}": why for number, why in sorted(self.unread.items())},
         )
         return (read | gaps.without_empty()).to_json()

@@ -90,7 +90,7 @@ class KvUser(ProtocolUser):
     @classmethod
     def _built_in_housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper:
         parsed = environment.parsed_options
-        url = cls._host_text(environment)
+        url = cls.resolved_host_text(environment)
         if cls.target(environment) != target:  # typed into the web form: it must not get another host's login
             url = target.url
         password, tls_ca = (options.value(parsed, name) for name in ("store_password", "tls_ca"))

@@ -68,7 +68,7 @@ class WebSocketEchoClient(Client):
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
         self._size_bytes: int = user.payload_bytes(user.environment.parsed_options)
-        self._has_ids = self._size_bytes >= TEXT_ID_CHARS
+        self.has_ids = self._size_bytes >= TEXT_ID_CHARS
         self._filler = "".join(random.choices(_FILLER, k=_FILLER_POOL_CHARS))
         super().__init__(user, endpoint)
 
@@ -83,15 +83,15 @@ class WebSocketEchoClient(Client):
         return None if reply is None else reply.payload
 
     def _session(self) -> Session:
-        return EchoSession(self._endpoint, self._has_ids)
+        return EchoSession(self._endpoint, self.has_ids)
 
     def _encode(self, request_id: int, request: type) -> tuple[int, bytes, str | bytes]:
         message: str | bytes
         if request is bytes:
-            start = request_id.to_bytes(BINARY_ID_BYTES, "big") if self._has_ids else b""
+            start = request_id.to_bytes(BINARY_ID_BYTES, "big") if self.has_ids else b""
             message = start + random.randbytes(self._size_bytes - len(start))
         else:
-            message = f"{request_id:016x}" if self._has_ids else ""
+            message = f"{request_id:016x}" if self.has_ids else ""
             message += self._random_text(self._size_bytes - len(message))
         session: Any = self.connection.session
         return request_id, session.frame(message), message
@@ -136,7 +136,7 @@ class WebSocketEchoUser(ConnectionHooks, WebSocketUser):
     client: WebSocketEchoClient
 
     def configure(self, parsed_options: Any) -> None:
-        self._message: str = options.value(parsed_options, "message")
+        self.echo_message_kind: str = options.value(parsed_options, "message")
 
     def engine_connection_class(self) -> type[EngineConnection]:
         is_compressed = options.value(self.environment.parsed_options, "compression")
@@ -144,7 +144,11 @@ class WebSocketEchoUser(ConnectionHooks, WebSocketUser):
 
     def next_kind(self) -> type:
         """Return the next message's type, `str` or `bytes`, according to `--message`; "both" picks one at random."""
-        return str if self._message == "text" or (self._message == "both" and random.random() < 0.5) else bytes
+        return (
+            str
+            if self.echo_message_kind == "text" or (self.echo_message_kind == "both" and random.random() < 0.5)
+            else bytes
+        )
 
     def echo(self) -> None:
         """Echo one message of the kind that `--message` asks for."""

@@ -221,7 +221,7 @@ class WebSocketRpcUser(PushHooks, WebSocketUser):
     requires_error_test: ClassVar[bool] = True
 
     def configure(self, parsed_options: Any) -> None:
-        self._payload_bytes: int = self.payload_bytes(parsed_options)
+        self.chosen_payload_bytes: int = self.payload_bytes(parsed_options)
 
     def engine_connection_class(self) -> type[EngineConnection]:
         is_compressed = options.value(self.environment.parsed_options, "compression")
@@ -236,7 +236,7 @@ class WebSocketRpcUser(PushHooks, WebSocketUser):
 
     def random_params(self) -> dict[str, Any]:
         """Return params for `echo`: a random `message` of `--payload-bytes` characters and a random `number`."""
-        text = random.randbytes((self._payload_bytes + 1) // 2).hex()[: self._payload_bytes]
+        text = random.randbytes((self.chosen_payload_bytes + 1) // 2).hex()[: self.chosen_payload_bytes]
         return {"message": text, "number": random.randrange(_MAX_SUMMAND)}
 
     def random_summands(self) -> tuple[int, int]:

@@ -227,7 +227,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
         super().__init__(*arguments)
         mix = tuple(self.client.user.engine_mix.items())
         tallies = [self.tally(method, 0) for method, _ in mix]
-        text_bytes: int = self.client.user._payload_bytes
+        text_bytes: int = self.client.user.chosen_payload_bytes
         self._fast_path = self._columns.fast_path_of(
             WebSocketRpcFastPath, mix, self.client.dialect, text_bytes, *tallies
         )

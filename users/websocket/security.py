@@ -51,14 +51,14 @@ class WebSocketSecurityClient(WebSocketEchoClient):
         return self.perform("forbidden text", FORBIDDEN_CONTENT) is not None
 
     def _session(self) -> Session:
-        return SecuritySession(self._endpoint, self._has_ids)
+        return SecuritySession(self._endpoint, self.has_ids)
 
     def _encode(self, request_id: int, request: type | Literal["forbidden content"]) -> tuple[int, bytes, Any]:
         if request != FORBIDDEN_CONTENT:
             assert isinstance(request, type)
             return super()._encode(request_id, request)
         session: Any = self.connection.session
-        start = f"{request_id:0{TEXT_ID_CHARS}x} " if self._has_ids else ""
+        start = f"{request_id:0{TEXT_ID_CHARS}x} " if self.has_ids else ""
         return request_id, session.frame(start + random.choice(FORBIDDEN)), None
 
     def _check(self, name: str, reply: EchoReply, expected: str | bytes | None) -> RequestFailure | None:

@@ -300,7 +300,7 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
 INSERTED_FIELDS: Final[dict[str, dict[str, tuple[str, ...]]]] = {
     "running.search.capacity.goal": {"Goal": ("unit",)},
     "running.search.capacity.step": {"Step": ("requests_per_s", "task_s", "partly_measured")},
-    "users.kv.reading": {"Reading": ("_leaders",)},
+    "users.kv.reading": {"Reading": ("leaders",)},
     "workloads.ledger.readers.read_trace": {"Trace": ("has_turned_page", "_url")},
 }
 

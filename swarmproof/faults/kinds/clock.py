@@ -102,7 +102,7 @@ def _why_out_of_reach(member: Member) -> str:
 
 def _idle_servers(member: Member) -> list[str]:
     """The listening programs that have not read the clock. One process speaks for all with its executable."""
-    readers = member.clock._readers() if member.clock else frozenset()
+    readers = member.clock.readers() if member.clock else frozenset()
     return [one.name for one in programs(member.pids) if one.listens and one.inode not in readers]
 
 

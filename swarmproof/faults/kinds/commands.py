@@ -161,7 +161,7 @@ class UserCommand(Fault):
                 if injection.healing.wait(CHECK_AGAIN_S):
                     return
             over_ns = time.monotonic_ns()
-        injection._over_ns = over_ns
+        injection.over_ns = over_ns
 
     def end(self, injection: Injection) -> str:
         left: ChildProcess | None = injection.memory.get("left")

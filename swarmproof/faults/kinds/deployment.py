@@ -132,7 +132,7 @@ def prepare_deploys(specs: Iterable["FaultSpec"], targets: Sequence[Target], com
     """Before the load, find the deploys that cannot work. `specs` are in the order of time. Errors: TargetError."""
     deployed: set[Target] = set()
     for spec in dict.fromkeys(specs):
-        if (version := spec._version) is None:
+        if (version := spec.version) is None:
             continue
         members = candidates(targets, spec.selection)
         target = _owner(targets, members)

@@ -21,7 +21,7 @@ class HttpEffect:
         if not isinstance(control, LinkControl):
             raise NoEffect(f"{rule.text} needs the link proxy")
         self._injection, self._control, self.rule = injection, control, rule
-        control._add_rule(injection.owner, links, rule, injection.rng.getrandbits(32))
+        control.add_rule(injection.owner, links, rule, injection.rng.getrandbits(32))
         injection.in_force_ns = time.monotonic_ns()
         injection.memory[_KEY] = self
         self._counts = self._read()
@@ -65,7 +65,7 @@ class HttpEffect:
             self._injection.healing.wait(max(self.rule.retry_after - self._counts.idle_s, 0.0))
 
     def _read(self, *, ends: bool = False) -> HttpCounts:
-        self._counts = counts = self._control._count_rule(self._injection.owner, ends=ends)
+        self._counts = counts = self._control.count_rule(self._injection.owner, ends=ends)
         self._injection.figures |= {
             records.HTTP_STATUS: self.rule.status,
             records.HTTP_ANSWERED: counts.answered,

@@ -393,7 +393,7 @@ def links_of(injection: Injection) -> str:
 
 def _source_of(injection: Injection) -> str:
     """Whose connections the fault is limited to: those of `from`, or all that are made to an external service."""
-    is_external = any(member._is_external for member in injection.members)
+    is_external = any(member.is_external for member in injection.members)
     return injection.options.get(FROM.name, "its clients" if is_external else "")
 
 

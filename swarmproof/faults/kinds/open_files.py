@@ -37,7 +37,7 @@ def files_of(member: Member, injection: Injection) -> OpenFiles:
     )
     if member.data is not None and (pids := member.pids):
         started_s = time.time() - (time.monotonic_ns() - member.process.started_ns) / 1e9
-        now = open_files(pids, member.data, member._settled_at_s or started_s)
+        now = open_files(pids, member.data, member.settled_at_s or started_s)
         before = known.get(member, now)
         elsewhere = tuple(sorted({*before.elsewhere, *now.elsewhere}))
         output = before.output | now.output

@@ -140,7 +140,7 @@ class RollingRestart(_ToMainProcess):
     recipes = (Recipe("{several}", Hold.NONE, rank=80),)
     selectors: ClassVar[Sequence[str]] = ("all",)
     accepts: ClassVar[Sequence[Option[object]]] = (SIGNAL, EXIT_WITHIN, INTERVAL, *DEPLOY_OPTIONS)
-    _deploys = True
+    is_deployment = True
     has_one_outage = False
     heal = Fault.heal  # `follow` restarts them
     heal_one = Fault.heal_one
@@ -157,7 +157,7 @@ class RollingRestart(_ToMainProcess):
 
     def before_injection(self, injection: Injection) -> None:
         deployment = injection.memory["deployment"] = Deployment(injection)
-        injection._deploy = deployment.record if deployment.is_deploy or deployment.controller else None
+        injection.deploy = deployment.record if deployment.is_deploy or deployment.controller else None
 
     def inject(self, injection: Injection) -> None:
         deployment = _deployment(injection)

@@ -53,7 +53,7 @@ class ActiveFault:
         self.choice = injection.choice
         self.effect_seen = threading.Event()  # or given up
         self.done = threading.Event()
-        self._fault = fault
+        self.fault = fault
         self._injection = injection
         # Such a link is impaired at once, but the evidence comes only with its next request.
         self._is_between_services = FROM.name in injection.options
@@ -88,12 +88,12 @@ class ActiveFault:
         observer: threading.Thread | None = None
         try:
             self._inject()
-            timed = self.silences and self._fault.has_one_outage
+            timed = self.silences and self.fault.has_one_outage
             if self.record.took_effect and self.choice.cluster is not None and timed:
                 observer = threading.Thread(target=self._observe_outage, args=(self.choice.cluster,), daemon=True)
                 observer.start()
             if self.record.took_effect:
-                self._fault.follow(self._injection)
+                self.fault.follow(self._injection)
             self._wait_for_heal_time()
         except (Exception, SystemExit) as error:  # even after a bug in the fault, it must be healed
             self.record.took_effect &= not isinstance(error, Unreached)
@@ -115,14 +115,14 @@ class ActiveFault:
     @property
     def silences(self) -> bool:
         """Whether the victims cannot do their work meanwhile."""
-        return self._fault.silences_in(self._injection)
+        return self.fault.silences_in(self._injection)
 
     def explains_death(self, member: Member) -> bool:
         """Whether this fault may have ended the member. If so, healing starts the member again."""
         if member in self._injection.may_exit:
             self._injection.exited.add(member)
             return True
-        if self._fault.hits_members or self._healed.is_set():
+        if self.fault.hits_members or self._healed.is_set():
             return False
         names = {one.name for target in self._injection.targets for one in target.members}
         homes = {target.name for target in self._injection.targets if member in target.members}
@@ -147,54 +147,54 @@ class ActiveFault:
     def _inject(self) -> None:
         record, members = self.record, self.choice.members
         record.chosen = ", ".join(member.name for member in members) or record.target
-        self._fault.before_injection(self._injection)
-        record.deploy = self._injection._deploy
-        missed = self._fault.await_moment(members)
+        self.fault.before_injection(self._injection)
+        record.deploy = self._injection.deploy
+        missed = self.fault.await_moment(members)
         if missed:
             record.error = missed
             self._write()
             self._say(f"{record.kind} {record.chosen}: {missed}")
             return
-        if self._load_start_ns is not None and self._fault.is_deadly and self.choice.cluster is not None:
+        if self._load_start_ns is not None and self.fault.is_deadly and self.choice.cluster is not None:
             waited = await_commits(self.choice.cluster, self._abandoned.is_set)
             if waited:
                 record.why += f"; {waited}"
                 self._say(f"the {record.kind} was delayed so that it would interrupt writes: {waited}")
         record.before = cluster_state(self.choice.cluster)
-        if self._fault.is_deadly and hides_commits(self.choice.cluster):
+        if self.fault.is_deadly and hides_commits(self.choice.cluster):
             record.before["hides_commits"] = True
         record.requested_ns = time.monotonic_ns()
         if self._load_start_ns is not None:
             record.elapsed_s = round((record.requested_ns - self._load_start_ns) / 1e9, 3)
         self._write()  # known before it happens: a harness that dies now leaves a trace
-        self._fault.inject(self._injection)
+        self.fault.inject(self._injection)
         lag_s = max((member.observation_lag_s for member in self.choice.members), default=0.0)
-        exit_lag_s = lag_s if self._fault.is_deadly else 0.0
-        window_s = self._fault.window_s(self._injection) + exit_lag_s
+        exit_lag_s = lag_s if self.fault.is_deadly else 0.0
+        window_s = self.fault.window_s(self._injection) + exit_lag_s
         deadline = time.monotonic() + window_s
         seen: list[str | None] = []
         while time.monotonic() < deadline:
-            seen = list(self._fault.evidence(self._injection))
+            seen = list(self.fault.evidence(self._injection))
             if all(seen) or self._abandoned.is_set():
                 break
             if self._heal_now.is_set():  # not by its time: the load is over, or somebody heals it
-                deadline = min(deadline, time.monotonic() + self._fault.effect_within_s + exit_lag_s)
+                deadline = min(deadline, time.monotonic() + self.fault.effect_within_s + exit_lag_s)
             time.sleep(LOOK_AGAIN_S)
         self._injected_at = time.monotonic()
         record.observed = "; ".join(text for text in seen if text)
         if seen and all(seen):
             record.took_effect = True
             # Nobody knows when a command of the user's took effect; it may go on long after that.
-            record.effect_ns = time.monotonic_ns() if self._fault.hits_members else record.requested_ns
-            if self._fault.is_gradual:
+            record.effect_ns = time.monotonic_ns() if self.fault.hits_members else record.requested_ns
+            if self.fault.is_gradual:
                 record.figures["exit_s"] = round((record.effect_ns - record.requested_ns) / 1e9, 4)
-            if self._fault.is_gradual or self._fault.dates_from_injection or self._is_between_services or lag_s:
+            if self.fault.is_gradual or self.fault.dates_from_injection or self._is_between_services or lag_s:
                 record.effect_ns = record.requested_ns
             record.effect_ns = self._injection.in_force_ns or record.effect_ns
             record.was_checked = not self._injection.memory.get("unseen_effect", False)
         else:
-            record.error = f"no effect was seen on {self._fault.unseen(self._injection, seen)} within {window_s:g} s"
-            if why := self._fault.why_unseen(self._injection):
+            record.error = f"no effect was seen on {self.fault.unseen(self._injection, seen)} within {window_s:g} s"
+            if why := self.fault.why_unseen(self._injection):
                 record.error += f": {why}"
         self._write()
         what = record.observed if record.took_effect else record.error
@@ -262,11 +262,11 @@ class ActiveFault:
         return self.record.healed_ns is not None and time.monotonic_ns() - self.record.healed_ns > seconds * 1e9
 
     def _wait_for_heal_time(self) -> None:
-        if self._fault.is_instant or self._injection._over_ns:
+        if self.fault.is_instant or self._injection.over_ns:
             return
         rest_s = self._injection.heal_after_s
         in_force_ns = self._injection.in_force_ns
-        if rest_s is not None and (in_force_ns or self._fault.heals_from_injection or self._is_between_services):
+        if rest_s is not None and (in_force_ns or self.fault.heals_from_injection or self._is_between_services):
             rest_s = max(rest_s - (time.monotonic_ns() - (in_force_ns or self.record.requested_ns)) / 1e9, 0.0)
         if self.record.took_effect or rest_s is not None:
             self._heal_now.wait(rest_s)
@@ -275,14 +275,14 @@ class ActiveFault:
         problems: list[str] = []
         more = line = ""
         try:
-            more += self._fault.end(self._injection)
-            line = self._fault.healed(self.choice.members)
+            more += self.fault.end(self._injection)
+            line = self.fault.healed(self.choice.members)
         except (Exception, SystemExit) as error:  # a bug there must not leave the victims unhealed
             problems.append(_message(self.record.kind, error))
         for member in tuple(self._injection.may_exit):
             member.process.wait_until_reported()
         self._injection.may_exit.clear()
-        if not self._fault.hits_members:
+        if not self.fault.hits_members:
             for member in (member for target in self._injection.targets for member in target.members):
                 member.process.wait_until_reported()
         more += "".join(self._restart(member, problems) for member in list(self._ended))
@@ -294,7 +294,7 @@ class ActiveFault:
         for thread in threads:
             join(thread)
         with self._lock:
-            self.record.healed_ns = self._injection._over_ns or time.monotonic_ns()
+            self.record.healed_ns = self._injection.over_ns or time.monotonic_ns()
             self.record.observed += more + self._injection.memory.get("after", "")
             self.record.observed = self.record.observed.removeprefix("; ")
             if problems:
@@ -325,7 +325,7 @@ class ActiveFault:
             member.process.resume()
             return
         try:
-            self._fault.heal_one(self._injection, member)
+            self.fault.heal_one(self._injection, member)
         except (Exception, SystemExit) as error:  # it would be lost with this thread
             problems.append(f"{member.name} did not recover: {_message(self.record.kind, error)}")
             return
@@ -339,7 +339,7 @@ class ActiveFault:
 
     def _describe(self) -> str:
         record = self.record
-        if not self._fault.hits_members:
+        if not self.fault.hits_members:
             return f"{record.how} against {record.chosen}"
         if self._is_between_services:
             return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"

@@ -154,10 +154,10 @@ class FaultEngine:
             active.abandon()
         deadline = time.monotonic() + HEAL_BEFORE_SHUTDOWN_S
         for active in abandoned:
-            kind, fault = active.record.kind, active._fault
+            kind, fault = active.record.kind, active.fault
             if not fault.hits_members:  # nobody else will heal what is not ours
                 active.done.wait()
-            elif fault._heals_before_shutdown and not active.done.wait(max(deadline - time.monotonic(), 0)):
+            elif fault.heals_before_shutdown and not active.done.wait(max(deadline - time.monotonic(), 0)):
                 self._say(
                     f"{CATALOGUE.plugin(kind) or kind}: the fault was not healed within {HEAL_BEFORE_SHUTDOWN_S:g} s"
                 )
@@ -216,7 +216,7 @@ class FaultEngine:
         rng = random.Random(f"{self._seed}/victim/{record.id}")
         try:
             for target in self._targets:
-                target._permit(use_of(spec, self._hit_by(spec)))
+                target.permit_fault(use_of(spec, self._hit_by(spec)))
         except TargetError as error:
             record.error = str(error)
             return None
@@ -279,7 +279,7 @@ class FaultEngine:
             if active.silences and any(member in members for member in active.choice.members):
                 victims = ", ".join(member.name for member in active.choice.members)
                 return f"{active.record.kind} {victims} is active; wait until it is healed, or heal it"
-        down = sorted(member.name for member in members if member.process.state in _DOWN and not member._is_external)
+        down = sorted(member.name for member in members if member.process.state in _DOWN and not member.is_external)
         return f"{', '.join(down)} is not running" if down else ""
 
     def _not_yet(self, target: str, choice: Choice) -> str:

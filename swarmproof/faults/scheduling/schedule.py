@@ -71,9 +71,9 @@ class FaultSpec:
         return dict(self.options).get(FROM.name) if FROM in CATALOGUE[self.kind].accepts else None
 
     @property
-    def _version(self) -> Version | None:
+    def version(self) -> Version | None:
         """What it deploys; None unless it is a restart with a change or a migration."""
-        version = version_of(dict(self.options)) if CATALOGUE[self.kind]._deploys else None
+        version = version_of(dict(self.options)) if CATALOGUE[self.kind].is_deployment else None
         return version if version and (version.changes or version.migration) else None
 
     @property
@@ -279,7 +279,7 @@ def check_spec(spec: FaultSpec) -> None:
     for option in fault.accepts:
         if option.required and option.name not in dict(spec.options):
             raise FaultMistake(f"{spec.kind} needs {option.name}, such as {option.name}={option.example}")
-    if fault._deploys:
+    if fault.is_deployment:
         try:
             check_options(dict(spec.options), is_repeated=spec.every_s is not None and spec.count != 1)
         except ValueError as error:

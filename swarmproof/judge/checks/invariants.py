@@ -48,7 +48,7 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     writes = {name: counts for name, counts in outcomes.items() if not _NO_WRITE.search(name)}
     # A load that only reads has been tested if a read succeeded.
     tried = {name: counts for name, counts in (writes or outcomes).items() if any(counts[:3])}
-    diverted = latency.evidence._diverted if latency is not None else {}
+    diverted = latency.evidence.diverted if latency is not None else {}
     failing = [name for name, (ok, *_) in tried.items() if ok <= diverted.get(name, 0)]
     changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
     title = check.evidence["invariant"]

@@ -137,7 +137,7 @@ def _answered(case: Case) -> tuple[int, int, list[int]]:
     known = latency.evidence
     names = [*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.SETUP)]
     ended = {name: latency.outcomes(name) for name in names}
-    others = [(latency._responses(name), *ended[name][1:]) for name in ended if name in known.heard]
+    others = [(latency.responses(name), *ended[name][1:]) for name in ended if name in known.heard]
     own = [outcomes for name, outcomes in ended.items() if name not in known.heard | known.one_way]
     checked, failed = (sum(outcomes[which] for outcomes in own) for which in (0, 1))
     return max(checked, from_history), failed, [sum(outcomes[which] for outcomes in others) for which in range(3)]

@@ -15,11 +15,11 @@ Search = Callable[[Sequence[Event]], Losses]
 
 def with_durability(own: Check, search: Search, events: Sequence[Event], asked: Asked) -> list[Check]:
     """A proven loss counts whatever is claimed. So does an undecided search, except in some history files."""
-    is_required = asked._is_run or asked.claims == NO_LOST_WRITES
+    is_required = asked.is_run or asked.claims == NO_LOST_WRITES
     if not is_required and not any(event.final for event in events):
         return [own]
     found = unless_late(lambda nodes: search(_without_final_reads(events, nodes)), asked)
-    if found.verdict == UNKNOWN and asked._is_foreign and not is_required:
+    if found.verdict == UNKNOWN and asked.is_foreign and not is_required:
         return [_without_losses(own, found)]
     return [own, found]
 
@@ -38,7 +38,7 @@ def check_totals(
     found = unless_late(lambda nodes: search(_without_final_reads(events, nodes)), asked)
     if own.verdict == INVALID or found.verdict != UNKNOWN:
         return merged(own, found)
-    if asked._is_run or asked.allows_stale_reads or any(event.final for event in events):
+    if asked.is_run or asked.allows_stale_reads or any(event.final for event in events):
         return replace(found, name=own.name)
     return _without_losses(own, found)
 
@@ -69,7 +69,7 @@ def unless_late(search: Callable[[Collection[int]], Losses], asked: Asked) -> Ch
         found = search(asked.outdated)
         if not found.lost:
             late = ", ".join(node_labels(asked.outdated))
-            why = asked._why_outdated or f"{late} had not caught up before the final reads"
+            why = asked.why_outdated or f"{late} had not caught up before the final reads"
             found.undecided = f"{why}: writes missing there may not be lost"
     return found.as_check()
 

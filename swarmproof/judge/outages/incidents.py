@@ -280,7 +280,7 @@ def _never_worked(name: str, line: Timeline, around: Surroundings) -> Iterator[I
     """Suspect a name that only failed or waited: its server may have been down throughout."""
     if line.good:
         return
-    waits = [one for one in line.latency._abandoned(line.end_s, [name]) if one.waited_s >= RELAPSE_S]
+    waits = [one for one in line.latency.abandoned(line.end_s, [name]) if one.waited_s >= RELAPSE_S]
     if waits:
         # The wait after the end of the load counts for the `recovery` threshold too.
         begin_s, end_s = min(one.begin_s for one in waits), max(one.begin_s + one.waited_s for one in waits)

@@ -121,7 +121,7 @@ class Timeline:
         for name in self._names:
             is_request = name in requests
             self._pause()
-            has_untimed = self.latency._untimed(name) > 0
+            has_untimed = self.latency.untimed(name) > 0
             for at_s, longest_us, (ok, failed, unknown, _) in self.latency.counts_by_second(name):
                 second = seconds[at_s]
                 second.errors += failed + unknown
@@ -131,7 +131,7 @@ class Timeline:
                     second.unknown += unknown
                     second.longest_us = max(second.longest_us, longest_us)
                     if has_untimed and longest_us and failed + unknown:
-                        second.untimed += self.latency._untimed(name, at_s, at_s + 1)
+                        second.untimed += self.latency.untimed(name, at_s, at_s + 1)
         return dict(seconds)
 
     def second(self, at_s: int) -> Second:
@@ -262,7 +262,7 @@ class Timeline:
     def _unanswered(self) -> int:
         """The number of requests that had waited for long when the load ended."""
         return sum(
-            one.count for one in self.latency._abandoned(self.end_s, filter(None, self._requests)) if one.is_final
+            one.count for one in self.latency.abandoned(self.end_s, filter(None, self._requests)) if one.is_final
         )
 
     @cached_property

@@ -75,36 +75,36 @@ class BaseConnection:
         "_id",
         "_id_mask",
         "_id_step",
-        "_ids",
-        "_kernel_times",
         "_lane",
-        "_loop",
         "_new_session",
         "_now",
-        "_on_stray",
         "_opener",
         "_output",
         "_pending",
         "_receive",
         "_recv",
         "_refusal",
-        "_sock",
-        "_sock_send",
         "_strays",
         "_timed",
-        "_timeout_ns",
-        "_tls",
-        "_unsent",
-        "_wait",
         "_was_answered",
-        "_writing",
         "endpoint",
+        "event_loop",
+        "ids",
         "is_open",
         "is_ready",
+        "kernel_times",
         "on_push",
+        "on_stray",
         "opened_ns",
         "session",
+        "sock",
+        "sock_send",
+        "timeout_ns",
         "timeout_s",
+        "tls_filter",
+        "unsent",
+        "wait",
+        "writing",
     )
 
     def __init__(
@@ -126,13 +126,13 @@ class BaseConnection:
         self.on_push: Callable[[Push, int, bool], None] | None = None
         self.session: Session
         self._new_session = new_session
-        self._on_stray = on_stray
-        self._kernel_times = kernel_times
-        self._ids = ids
+        self.on_stray = on_stray
+        self.kernel_times = kernel_times
+        self.ids = ids
         self._id_step, self._id_mask = ids.step, ids.mask
         self._lane = -1
         self._id = 0
-        self._timeout_ns = int(timeout_s * NS_PER_S)
+        self.timeout_ns = int(timeout_s * NS_PER_S)
         self._opener = Opener()
         self._gone = Event()
         self._gone.set()
@@ -143,8 +143,8 @@ class BaseConnection:
         """A new connection begins: nothing is under way."""
         self._pending: dict[Any, Any] = {}
         self._answered_call_ns = 0  # when the request that was answered last had been sent
-        self._unsent = bytearray()
-        self._writing = False  # something is kept in `_unsent`
+        self.unsent = bytearray()
+        self.writing = False  # something is kept in `unsent`
         self._refusal: str | None = None
 
     @property
@@ -165,14 +165,14 @@ class BaseConnection:
     def peer(self) -> tuple[str, int] | None:
         """The socket address of the server, while the connection is open."""
         try:
-            return self._sock.getpeername()[:2] if self.is_open else None
+            return self.sock.getpeername()[:2] if self.is_open else None
         except OSError:
             return None
 
     def has_unread(self, size_bytes: int) -> bool:
         """Whether at least so much waits in the socket."""
         try:
-            return len(self._sock.recv(size_bytes, socket.MSG_PEEK)) == size_bytes
+            return len(self.sock.recv(size_bytes, socket.MSG_PEEK)) == size_bytes
         except OSError:
             return False
 
@@ -240,26 +240,30 @@ class BaseConnection:
         if opened.replies:
             self._dispatch(opened.replies)
 
+    def start_on(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+        """Take over a socket that was connected elsewhere."""
+        self._start(raw, tls, session)
+
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         """This socket is connected, and its session ready: requests may go."""
         self._was_answered = self.has_answered
         self._reset()
         hub = get_hub()
-        self._loop = hub.loop
+        self.event_loop = hub.loop
         # Straight to the hub: gevent's own `switch` first looks for hooks that no greenlet of ours has.
-        self._wait = greenlet.switch.__get__(hub)
+        self.wait = greenlet.switch.__get__(hub)
         self.session = session
         self._receive = session.receive_data
         # Most protocols never speak by themselves: they are not asked on every recv.
         self._output = session.output if type(session).output is not Session.output else None
         self._by_id = session.matches_by_id
-        self._tls = tls
-        self._lane, self._id = self._ids.new_lane()
-        self._strays = Strays(session, self._ids, self._lane, self.label, self._on_stray)
-        self._sock = raw
-        self._sock_send = raw.send
+        self.tls_filter = tls
+        self._lane, self._id = self.ids.new_lane()
+        self._strays = Strays(session, self.ids, self._lane, self.label, self.on_stray)
+        self.sock = raw
+        self.sock_send = raw.send
         # `_now` is when what was read last had come, if the kernel tells, or the present.
-        self._timed = timed = kernel_times(raw, self._kernel_times)
+        self._timed = timed = kernel_times(raw, self.kernel_times)
         self._now: Callable[[], int] = monotonic_ns if timed is None else timed.came
         self._recv: Callable[[int], bytes] = raw.recv if timed is None else timed.recv
         self._gone.clear()
@@ -270,14 +274,14 @@ class BaseConnection:
 
     def write(self, data: bytes | bytearray) -> int:
         """Hand bytes to the kernel; how many it took. Errors: OSError, BlockingIOError when it takes none."""
-        return self._sock_send(data)
+        return self.sock_send(data)
 
     def send(self, data: bytes) -> None:
         """Hand `data` to the kernel; what it does not take is kept and sent when it does."""
-        if self._tls is not None:
-            data = self._tls.send(data)
-        if self._writing:
-            self._unsent += data
+        if self.tls_filter is not None:
+            data = self.tls_filter.send(data)
+        if self.writing:
+            self.unsent += data
             return
         try:
             sent = self.write(data)
@@ -291,27 +295,27 @@ class BaseConnection:
 
     def keep(self, data: bytes | memoryview) -> None:
         """Send this as soon as the kernel takes bytes again."""
-        self._unsent += data
-        self._writing = True
+        self.unsent += data
+        self.writing = True
         self.watch_writing(True)
 
     def on_writable(self) -> None:
         """The kernel takes bytes again."""
         try:
-            sent = self.write(self._unsent)
+            sent = self.write(self.unsent)
         except BlockingIOError:
             return
         except OSError as error:
             self.lose(ConnectionLost(loss(error)))
             return
-        del self._unsent[:sent]
-        if not self._unsent:
+        del self.unsent[:sent]
+        if not self.unsent:
             self._stop_writing()
             self.written()
 
     def _stop_writing(self) -> None:
-        if self._writing:
-            self._writing = False
+        if self.writing:
+            self.writing = False
             self.watch_writing(False)
 
     def written(self) -> None:
@@ -319,8 +323,8 @@ class BaseConnection:
 
     def _wait_until_sent(self) -> None:
         """Wait while too much is kept. Raises ConnectionLost."""
-        give_up_ns = monotonic_ns() + self._timeout_ns
-        while self.is_open and len(self._unsent) > MAX_UNSENT_BYTES:
+        give_up_ns = monotonic_ns() + self.timeout_ns
+        while self.is_open and len(self.unsent) > MAX_UNSENT_BYTES:
             if monotonic_ns() > give_up_ns:
                 self._break(ConnectionLost("the server stopped reading"))
             else:
@@ -337,7 +341,7 @@ class BaseConnection:
 
     def post(self, request_id: Any, data: bytes) -> None:
         """Send `data` that need not be answered (a reply to it is ignored). Raises ConnectionLost."""
-        if len(self._unsent) > MAX_UNSENT_BYTES:
+        if len(self.unsent) > MAX_UNSENT_BYTES:
             self._wait_until_sent()
         self._strays.cancelled(request_id)
         self._send_with_others(data)
@@ -455,8 +459,8 @@ class BaseConnection:
         farewell = self.session.closing()
         if farewell:
             self.send(farewell)
-        if self.is_open and not self._unsent and self._tls is None:
-            _half_close(self._sock)
+        if self.is_open and not self.unsent and self.tls_filter is None:
+            _half_close(self.sock)
 
     def _forget(self) -> None:
         self._strays.give_up(self._answered_call_ns)

@@ -20,13 +20,13 @@ class BatchedConnection(Connection):
         self._departures = departures_of_this_thread()
 
     def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
-        if self._unsent or not self.is_open:
+        if self.unsent or not self.is_open:
             self._wait_until_sent()
         caller = call.greenlet = getcurrent()
         call.request_id, call.error, call.call_ns = request_id, None, monotonic_ns()
         self._pending[request_id] = call
         if not self._timer_runs:
-            self._start_timer(self._timeout_ns)
+            self._start_timer(self.timeout_ns)
         departures = self._departures
         if not departures.is_due:
             departures.soon()
@@ -36,7 +36,7 @@ class BatchedConnection(Connection):
             if woken:
                 woken.popleft().switch()
             else:
-                self._wait()
+                self.wait()
         except BaseException:  # killed, or the caller's own gevent.Timeout
             call.return_ns = monotonic_ns()
             self._cancel(request_id, call)

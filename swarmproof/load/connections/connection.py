@@ -53,14 +53,14 @@ class Connection(ExchangingConnection):
         super()._start(raw, tls, session)
         self._error_source = session.error_source
         self._chatter_bytes = self._partial_bytes = 0
-        self._timer = self._loop.timer(0)
+        self._timer = self.event_loop.timer(0)
         self._writable: Any = None
-        self._readable = self._loop.io(raw.fileno(), _READ)
+        self._readable = self.event_loop.io(raw.fileno(), _READ)
         self._readable.start(self._on_readable if self._timed is None else self._on_readable_in_time)
 
     def watch_writing(self, wanted: bool) -> None:
         if wanted:
-            self._writable = self._loop.io(self._sock.fileno(), _WRITE)
+            self._writable = self.event_loop.io(self.sock.fileno(), _WRITE)
             self._writable.start(self.on_writable)
         else:
             self._writable.close()
@@ -78,8 +78,8 @@ class Connection(ExchangingConnection):
         try:
             if data is None:
                 data = self._recv(RECV_BYTES)
-            if data and self._tls is not None:
-                plain = self._tls.receive(data)
+            if data and self.tls_filter is not None:
+                plain = self.tls_filter.receive(data)
                 if not plain:
                     return
                 data = plain
@@ -123,7 +123,7 @@ class Connection(ExchangingConnection):
 
     def _send_chatter(self, data: bytes) -> None:
         """Nobody can wait with a pong or an answer to a push, so a server that never reads them is dropped."""
-        self._chatter_bytes = self._chatter_bytes + len(data) if self._writing else 0
+        self._chatter_bytes = self._chatter_bytes + len(data) if self.writing else 0
         if self._chatter_bytes > MAX_UNSENT_BYTES:
             self._break(ConnectionLost("the server stopped reading"))
         else:
@@ -174,7 +174,7 @@ class Connection(ExchangingConnection):
         # One timer for all requests, armed for the oldest: no timer is started and stopped per request.
         self._timer_runs = True
         self._timer.close()
-        self._timer = self._loop.timer(max(delay_ns, 1_000_000) / NS_PER_S)
+        self._timer = self.event_loop.timer(max(delay_ns, 1_000_000) / NS_PER_S)
         self._timer.start(self._on_timer)
 
     def _on_timer(self) -> None:
@@ -185,7 +185,7 @@ class Connection(ExchangingConnection):
         now_ns = monotonic_ns()
         while self._pending:
             request_id, call = next(iter(self._pending.items()))
-            wait_ns = call.call_ns + self._timeout_ns - now_ns
+            wait_ns = call.call_ns + self.timeout_ns - now_ns
             if wait_ns > 0:
                 self._start_timer(wait_ns)
                 return
@@ -207,16 +207,16 @@ class Connection(ExchangingConnection):
             if oldest is not None:
                 failed[0] = (failed[0][0], failed[0][1], oldest)
             # Whoever breaks it may be a caller itself: the others are woken by the loop.
-            self._loop.run_callback(fail_all, failed)
+            self.event_loop.run_callback(fail_all, failed)
 
     def _dispose(self) -> None:
         self.is_open = False
         self._readable.close()
         self._timer.close()
         self._stop_writing()
-        self._unsent.clear()
+        self.unsent.clear()
         self._out.clear()
-        self._sock.close()
+        self.sock.close()
         self._gone.set()
 
     def close_later(self, drain_s: float = DRAIN_S) -> None:
@@ -224,5 +224,5 @@ class Connection(ExchangingConnection):
             self._say_goodbye()
         if self.is_open:
             self._timer.close()
-            self._timer = self._loop.timer(drain_s)
+            self._timer = self.event_loop.timer(drain_s)
             self._timer.start(self._forget)

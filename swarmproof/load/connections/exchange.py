@@ -27,7 +27,7 @@ class ExchangingConnection(BaseConnection):
         raise NotImplementedError
 
     def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
-        if self._unsent and len(self._unsent) > MAX_UNSENT_BYTES:
+        if self.unsent and len(self.unsent) > MAX_UNSENT_BYTES:
             self._wait_until_sent()
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
@@ -38,13 +38,13 @@ class ExchangingConnection(BaseConnection):
         pending[request_id] = call
         call.call_ns = monotonic_ns()
         if not self._timer_runs:
-            self._start_timer(self._timeout_ns)
+            self._start_timer(self.timeout_ns)
         try:
             if self._corked:
                 self._out.append(data)
             else:
                 self.send(data)
-            self._wait()
+            self.wait()
         except BaseException:  # killed, or the caller's own gevent.Timeout
             call.greenlet = None
             call.return_ns = monotonic_ns()

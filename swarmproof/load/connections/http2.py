@@ -93,7 +93,7 @@ class Exchange(Http2Stream):
             if woken:
                 woken.popleft().switch()
             else:
-                self.connection._wait()
+                self.connection.wait()
         except BaseException:
             self.waiter = None
             if woken and greenlet in woken:  # killed after it had been notified
@@ -234,9 +234,9 @@ class Http2Connection(Connection):
         protocol = self.protocol
         if protocol.streams.get(exchange.id) is exchange:
             protocol.cancel(exchange)
-            if monotonic_ns() - max(self.heard_ns, exchange.sent_ns) >= self._timeout_ns:
+            if monotonic_ns() - max(self.heard_ns, exchange.sent_ns) >= self.timeout_ns:
                 protocol.retire()  # the connection may be dead without a sign
-            self._loop.run_callback(self._settle)  # also called while a frame is being read
+            self.event_loop.run_callback(self.settle)  # also called while a frame is being read
 
     def resume(self, exchange: Exchange) -> None:
         self.protocol.resume(exchange)
@@ -247,8 +247,8 @@ class Http2Connection(Connection):
     def _on_readable(self) -> None:  # type: ignore[override]  # it always reads by itself
         try:
             data = self._recv(RECV_BYTES)
-            if data and self._tls is not None:
-                data = self._tls.receive(data)
+            if data and self.tls_filter is not None:
+                data = self.tls_filter.receive(data)
                 if not data:
                     return
         except BlockingIOError:
@@ -269,15 +269,15 @@ class Http2Connection(Connection):
             self._break_malformed(protocol.error)
         elif protocol.forced_replies:
             self._limit_replies()
-        self._settle()
+        self.settle()
 
     def _limit_replies(self) -> None:
-        if not self._writing:
+        if not self.writing:
             self.protocol.forced_replies = 0
         elif self.protocol.forced_replies > MAX_UNREAD_REPLIES:
             self._break(ConnectionLost("the server stopped reading"))
 
-    def _settle(self) -> None:
+    def settle(self) -> None:
         """Let the notified greenlets go on, then send what they and the protocol have put out."""
         protocol, notified = self.protocol, self.notified
         departures, is_flushed_later = self._departures, False
@@ -337,7 +337,7 @@ class Http2Connection(Connection):
     def lose(self, failure: RequestFailure) -> None:
         """Sending has failed. What the server said before it closed is still to be read, such as its GOAWAY."""
         self._stop_writing()
-        self._unsent.clear()
+        self.unsent.clear()
 
     def _on_eof(self) -> None:
         code = self.protocol.goaway_code
@@ -356,7 +356,7 @@ class Http2Connection(Connection):
         exchanges = self._exchanges()
         if exchanges:
             idle_ns, is_reset = exchanges[0].sent_ns - self.heard_ns, isinstance(sys.exception(), OSError)
-            self.was_closed_idle = idle_ns > 0 and was_closed_while_idle(self._sock, idle_ns, is_reset=is_reset)
+            self.was_closed_idle = idle_ns > 0 and was_closed_while_idle(self.sock, idle_ns, is_reset=is_reset)
         self._ended_by = failure.text
         self.protocol.retire()
         self.protocol.streams.clear()
@@ -364,7 +364,7 @@ class Http2Connection(Connection):
         for exchange in exchanges:
             exchange.on_failure(oldest or failure)
             oldest = None
-        self._loop.run_callback(self._settle)
+        self.event_loop.run_callback(self.settle)
 
     def close(self, drain_s: float = 0.0) -> None:
         """Say goodbye and close at once: no stray reply could follow. Open requests are abandoned."""

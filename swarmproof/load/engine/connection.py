@@ -46,17 +46,14 @@ class EngineConnection(Lifecycle):
 
     def encode(self, request: Request) -> tuple[Any, bytes, Any]:
         """As `Client._encode`: the id as the reply will name it, the bytes, what the check needs."""
-        encoded: tuple[Any, bytes, Any] = self.client._encode(self.next_id(), request.what)
+        encoded: tuple[Any, bytes, Any] = self.client.encode_for_engine(self.next_id(), request.what)
         return encoded
 
     def check(self, request: Request, reply: Any) -> RequestFailure | None:
         """As `Client._check`."""
-        client = self.client
-        client._engines_id = request.request_id
-        try:
-            failure: RequestFailure | None = client._check(request.name, reply, request.expected)
-        finally:
-            client._engines_id = None
+        failure: RequestFailure | None = self.client.check_for_engine(
+            request.request_id, request.name, reply, request.expected
+        )
         return failure
 
     def retry_after_s(self, request: Request, failure: RequestFailure) -> float | None:
@@ -126,7 +123,7 @@ class EngineConnection(Lifecycle):
     def _outgoing(self) -> bytes:
         """The bytes of the requests that may go now."""
         ready = self._ready
-        if not ready or not self.is_open or len(self._unsent) > MAX_UNSENT_BYTES:
+        if not ready or not self.is_open or len(self.unsent) > MAX_UNSENT_BYTES:
             return b""
         if len(ready) > MAX_BURST:
             ready, self._ready = ready[:MAX_BURST], ready[MAX_BURST:]
@@ -254,14 +251,14 @@ class EngineConnection(Lifecycle):
     # -- timeouts ------------------------------------------------------------------------------------------------
 
     def is_overdue(self, now_ns: int) -> bool:
-        return bool(self._pending) and next(iter(self._pending.values())).call_ns + self._timeout_ns <= now_ns
+        return bool(self._pending) and next(iter(self._pending.values())).call_ns + self.timeout_ns <= now_ns
 
     def sweep(self, now_ns: int) -> None:
         pending = self._pending
         failures = 0
         while pending:
             request_id, request = next(iter(pending.items()))
-            if request.call_ns + self._timeout_ns > now_ns:
+            if request.call_ns + self.timeout_ns > now_ns:
                 break
             if not self._by_id:
                 self._break(ConnectionLost(AFTER_TIMEOUT), oldest=ReplyTimeout())
@@ -301,8 +298,8 @@ class EngineConnection(Lifecycle):
         """A reply to such a request; nothing for one whose caller was stopped meanwhile."""
         if call.greenlet is not None:
             self._answered_call_ns = call.call_ns
-            self._loop.run_callback(call.answer, call.request_id, reply, max(now_ns, call.call_ns))
+            self.event_loop.run_callback(call.answer, call.request_id, reply, max(now_ns, call.call_ns))
         self._finish_if_idle()
 
     def _fail_own(self, call: Call, failure: RequestFailure) -> None:
-        self._loop.run_callback(fail_all, [(call, call.request_id, failure)])
+        self.event_loop.run_callback(fail_all, [(call, call.request_id, failure)])

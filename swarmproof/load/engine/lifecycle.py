@@ -71,11 +71,11 @@ class Lifecycle(ExchangingConnection):
         given = client.connection
         super().__init__(
             given.endpoint,
-            client._session,
+            client.make_protocol_session,
             timeout_s=given.timeout_s,
-            on_stray=given._on_stray,
-            ids=given._ids,
-            kernel_times=given._kernel_times,
+            on_stray=given.on_stray,
+            ids=given.ids,
+            kernel_times=given.kernel_times,
         )
         self.on_push = given.on_push
         self.client: Any = client
@@ -165,7 +165,7 @@ class Lifecycle(ExchangingConnection):
     def connect(self) -> None:
         """Open, trying again for a while; a failure is that of every ready slot."""
         try:
-            self.client._open()
+            self.client.open_for_engine()
             self.client.connector.start_requests.note_use()
         except ConnectFailed as failure:
             self.refused(failure)
@@ -273,7 +273,7 @@ class Lifecycle(ExchangingConnection):
         return self._fd
 
     def write(self, data: bytes | bytearray) -> int:
-        return os.write(self._fd, data) if BY_DESCRIPTOR else self._sock_send(data)
+        return os.write(self._fd, data) if BY_DESCRIPTOR else self.sock_send(data)
 
     def watch_writing(self, wanted: bool) -> None:
         self._engine.watch_writing(self._fd, wanted)
@@ -323,11 +323,11 @@ class Lifecycle(ExchangingConnection):
     def _dispose(self) -> None:
         self._id = self.last_id
         self.is_open = False
-        self._writing = False
+        self.writing = False
         self._engine.remove(self._fd)
         self._fd = -1  # the kernel gives the number away again: whoever still has it would write to somebody else
-        self._unsent.clear()
-        self._sock.close()
+        self.unsent.clear()
+        self.sock.close()
         self._gone.set()
         if self._ready:
             self.wanted.set()

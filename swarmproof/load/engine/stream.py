@@ -138,8 +138,8 @@ class StreamConnection(EngineConnection):
         if (
             self._instant
             and self._columns.sizes[self._fd]
-            and not (self._later or self._matched or self._answered or self._ready or self._writing)
-            and self._tls is None
+            and not (self._later or self._matched or self._answered or self._ready or self.writing)
+            and self.tls_filter is None
             and self._timed is None
             and BY_DESCRIPTOR
             and len(due) < RECV_BYTES  # it comes in one piece, if anything does
@@ -337,7 +337,7 @@ class StreamConnection(EngineConnection):
     def is_overdue(self, now_ns: int) -> bool:
         if self._is_streaming:
             columns, fd = self._columns, self._fd
-            return bool(columns.sizes[fd]) and columns.call_ns[fd] + self._timeout_ns <= now_ns
+            return bool(columns.sizes[fd]) and columns.call_ns[fd] + self.timeout_ns <= now_ns
         return super().is_overdue(now_ns)
 
     def sweep(self, now_ns: int) -> None:

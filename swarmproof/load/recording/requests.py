@@ -74,8 +74,8 @@ class Recording:
         self._url = url
         self._context = context
         self._fire = environment.events.request.fire
-        self._listeners: list[Any] = listeners_of(environment.events.request)
-        self._locust_alone = [listener for listener in self._listeners if _is_locusts_own(listener, environment)]
+        self.listeners: list[Any] = listeners_of(environment.events.request)
+        self.locust_alone = [listener for listener in self.listeners if _is_locusts_own(listener, environment)]
         self._tallies: dict[str, tuple[Tally, Callable[[int], None], Callable[[int], None], Callable[[int], None]]] = {}
         self._record = recorder.latency.record
         self.breaker = breaker_of(environment, url)
@@ -146,7 +146,7 @@ class Recording:
         """A request that was answered as it should be."""
         if self.breaker is not None:
             self.breaker.succeeded()
-        if self._listeners == self._locust_alone:
+        if self.listeners == self.locust_alone:
             tally, add_intended, add_call, add_returned = self._tallies.get(name) or self.tally_of(name)
             tally.lengths_sum += length
             add_intended(intended_ns)
@@ -204,7 +204,7 @@ class Recording:
             url=self._url,
         )
 
-    def _fail_afterwards(self, name: str, return_ns: int, failure: Exception) -> None:
+    def turn_into_failure(self, name: str, return_ns: int, failure: Exception) -> None:
         """Turn a request that was counted as a success into a failure. Locust's event is not fired again."""
         self.statistics.flush()  # the success may still be in a batch
         if isinstance(failure, UserCodeRaised):

@@ -63,8 +63,8 @@ class Departures:
             if not connection.is_open:
                 continue
             call.call_ns = monotonic_ns()
-            if connection._tls is None and not connection._writing:
-                send = connection._sock_send
+            if connection.tls_filter is None and not connection.writing:
+                send = connection.sock_send
                 try:
                     sent = send(data)
                 except OSError:

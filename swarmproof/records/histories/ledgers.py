@@ -165,7 +165,7 @@ class LedgerLog(NamedTuple):
         listed = {"refused": statuses} if (statuses := sorted(refused)) else {}
         self._note(DECLARE, {FORMAT_KEY: 1, "within_s": within_s, "follows": follows, **listed})
 
-    def _declare_edits(self, *, reads_may_be_stale: bool = False) -> None:
+    def declare_edits(self, *, reads_may_be_stale: bool = False) -> None:
         """Call it before the first value, change or deletion."""
         self._note(DECLARE, LEDGER_FORMAT.stamp({"edits": True, "reads_may_be_stale": reads_may_be_stale}))
 
@@ -203,7 +203,7 @@ class LedgerLog(NamedTuple):
         value = [key, values, True] if may_repeat else None
         self.log.complete(number, status, value=value, error=request[:MAX_REQUEST_LENGTH])
 
-    def _saw(self, key: str, values: Values, age_ns: int | None, request: str = "") -> None:
+    def saw(self, key: str, values: Values, age_ns: int | None, request: str = "") -> None:
         self._note(SAW, [key, values, age_ns, request[:MAX_REQUEST_LENGTH]])
 
     def assign(self, ref: str, server_id: str) -> None:

@@ -149,7 +149,7 @@ class Evidence:
         #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
         self.acknowledged_by: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to a login, maintenance or error page.
-        self._diverted: Counter[str] = Counter()
+        self.diverted: Counter[str] = Counter()
         #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
         self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
         #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
@@ -230,7 +230,7 @@ class Evidence:
         _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
 
     def count_diversion(self, operation: str) -> None:
-        _count_bounded(self._diverted, {operation: 1})
+        _count_bounded(self.diverted, {operation: 1})
 
     def add_blocked(self, place: str, count: int, longest_s: float) -> None:
         place = place if place in self.blocked or len(self.blocked) < KINDS_KEPT else OTHERS
@@ -259,8 +259,8 @@ class Evidence:
                 self._taken[name] |= new
         if self._new_roles:
             taken["roles"], self._new_roles = self._new_roles, {}
-        if self._diverted:
-            taken["diverted"], self._diverted = dict(self._diverted), Counter()
+        if self.diverted:
+            taken["diverted"], self.diverted = dict(self.diverted), Counter()
         if self.observed:
             taken["observed"] = [[*key, text, dict(seconds)] for key, (text, seconds) in self.observed.items()]
             self.observed = {}
@@ -294,7 +294,7 @@ class Evidence:
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
         _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
-        _count_bounded(self._diverted, _counts(taken.get("diverted", {})))
+        _count_bounded(self.diverted, _counts(taken.get("diverted", {})))
         self.heard.update(_names(taken.get("heard", ())))
         for operation, role in taken.get("roles", {}).items():
             self.note_role(redact(str(operation)), Role(role))

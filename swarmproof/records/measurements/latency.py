@@ -262,7 +262,7 @@ class LatencyStore:
         earlier, longest_us = waits.get(at_s, (0, 0))
         waits[at_s] = earlier + count, max(longest_us, response.max_us)
 
-    def _abandoned(self, end_s: float, operations: Iterable[str] | None = None) -> Iterator[Abandoned]:
+    def abandoned(self, end_s: float, operations: Iterable[str] | None = None) -> Iterator[Abandoned]:
         """The unanswered requests by the second in which their users were stopped. The load ended at `end_s`."""
         for name in sorted(self._waits) if operations is None else operations:
             for at_s, (count, longest_us) in self._waits.get(name, {}).items():
@@ -350,12 +350,12 @@ class LatencyStore:
         seconds = self._pages.by_second(self._names(operation), start_s, end_s)
         return outcomes_of(row[0] for _, rows in seconds for row in rows)
 
-    def _timed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> Histogram:
+    def timed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> Histogram:
         """Return the response times without the zeros that earlier releases stored for untimed events."""
         times = self.histogram(operation, RESPONSE, start_s, end_s)
         return times if times.min_us else replace(times.above(0), sum_us=times.sum_us)
 
-    def _untimed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
+    def untimed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
         """Count the successes without a response time, such as sent or pushed messages. They are not responses."""
         count = 0
         for name in self._names(operation):
@@ -364,13 +364,13 @@ class LatencyStore:
                     seconds = self._untimed_pages.by_second([name], start_s, end_s)
                     recorded = sum(row[0][OK] for _, rows in seconds for row in rows)
                 count += min(recorded, self.outcomes(name, start_s, end_s)[OK])
-            elif self.outcomes(name)[OK] > self._timed(name).total:  # earlier releases did not count them
-                count += max(0, self.outcomes(name, start_s, end_s)[OK] - self._timed(name, start_s, end_s).total)
+            elif self.outcomes(name)[OK] > self.timed(name).total:  # earlier releases did not count them
+                count += max(0, self.outcomes(name, start_s, end_s)[OK] - self.timed(name, start_s, end_s).total)
         return count
 
-    def _responses(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
+    def responses(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
         """Count the successes that have a response time."""
-        return self.outcomes(operation, start_s, end_s)[OK] - self._untimed(operation, start_s, end_s)
+        return self.outcomes(operation, start_s, end_s)[OK] - self.untimed(operation, start_s, end_s)
 
     def summary(
         self,

@@ -163,7 +163,7 @@ def _why_unproven(run: Contents) -> str:
     result = run.result
     if result.exit_code not in (None, EXIT_VALID, EXIT_THRESHOLD):
         return f"the run is {result.headline}: {result.reason.partition('; ')[0]}"
-    return "the run has not finished" if run._is_unfinished else ""
+    return "the run has not finished" if run.is_unfinished else ""
 
 
 def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited: bool) -> str:
@@ -393,7 +393,7 @@ def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float
 
 def _times(store: LatencyStore, name: str | None, start: int | None = None, end: int | None = None) -> Histogram:
     """The response times of one name, or of all, as for a threshold."""
-    return store._timed(name, start, end)
+    return store.timed(name, start, end)
 
 
 def _outcomes(
@@ -401,8 +401,8 @@ def _outcomes(
 ) -> tuple[int, int, int, int]:
     """The outcomes that a figure counts. As for a threshold, untimed successes do not lower a ratio."""
     ok, failed, unknown, cancelled = store.outcomes(name, start, end)
-    if metric in _SHARES and store._timed(name).total:
-        ok = store._responses(name, start, end)
+    if metric in _SHARES and store.timed(name).total:
+        ok = store.responses(name, start, end)
     return ok, failed, unknown, cancelled
 
 

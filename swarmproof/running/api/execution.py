@@ -77,7 +77,7 @@ def run_in_process(
     request.launch.check(web=request.web, workers=request.plan.load.workers)
     values = request.plan.model_dump(by_alias=True)
     check_store_password(values["load"], request.launch.passed)
-    for sentence in (*request.plan._warnings, *doubtful_values(values)):
+    for sentence in (*request.plan.warnings, *doubtful_values(values)):
         Printer().warn(sentence)
     exit_code, contents = supervise(request)
     return None if contents is None else result(exit_code, contents)

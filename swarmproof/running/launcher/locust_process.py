@@ -92,7 +92,7 @@ class Load:
     files: Sequence[Path] = ()  # all locustfiles, if `scenario` is one of several
     env: Mapping[str, str] = field(default_factory=dict)
     pods: "WorkerJob | None" = None  # a started Job, whose pods run the workers
-    _is_host_fixed: bool = False
+    is_host_fixed: bool = False
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -142,7 +142,7 @@ class LocustFleet:
             self._environment[GATEWAY_VARIABLE] = json.dumps([load.pods.gateway.url, load.pods.loaded_names])
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
-        self._source, self._context = source, PlanContext(targets, has_end, load.links, load._is_host_fixed)
+        self._source, self._context = source, PlanContext(targets, has_end, load.links, load.is_host_fixed)
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
         self.workers: list[ChildProcess] = []
@@ -189,7 +189,7 @@ class LocustFleet:
         # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
         for name in ("PYTHONPATH", GATEWAY_VARIABLE, *environment_for_children()):
             env.pop(name, None)
-        if table := self._guard._environment.get(host_table.VARIABLE):
+        if table := self._guard.environment.get(host_table.VARIABLE):
             env[host_table.VARIABLE] = table
         env |= environment_for_children(within="\n".join(env.values()))
         return [

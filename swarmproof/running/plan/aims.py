@@ -24,7 +24,7 @@ class Aims:
         self._faults: dict[FaultSpec, ResolvedFault] = {}
 
     @cached_property
-    def _routes(self) -> dict[str, set[str]]:
+    def routes(self) -> dict[str, set[str]]:
         return routes_of(self._targets)
 
     @cached_property
@@ -37,14 +37,14 @@ class Aims:
             has_port=bool({"port", "nodes"} & set(table.reference_fields)),
             networks=table.own_networks,
             instances=set(table.instance_fields),
-            routes={node: self._routes[node] for node in nodes if node in self._routes},
+            routes={node: self.routes[node] for node in nodes if node in self.routes},
         )
         is_cluster, companions = bool(table.cluster_size), table.companions
         return TargetProfile(
             target_name(table), table.kind, nodes, is_cluster, table.capabilities, True, companions, wiring
         )
 
-    def _resolve(self, spec: FaultSpec) -> ResolvedFault:
+    def resolve(self, spec: FaultSpec) -> ResolvedFault:
         if spec not in self._faults:
             self._faults[spec] = resolve_fault(spec, self.profiles)
         return self._faults[spec]
@@ -61,31 +61,31 @@ class Aims:
     def check(self, fault: FaultTable) -> None:
         """Raise FaultMistake if the fault selects nothing, or its targets do not support it."""
         spec = fault.spec()
-        check_applicable(self._resolve(spec), self.profiles)
-        if version := spec._version:
+        check_applicable(self.resolve(spec), self.profiles)
+        if version := spec.version:
             try:
                 for table in self.hit_by(fault):
-                    table._check_version(version)
+                    table.check_version(version)
             except ValueError as error:
                 raise FaultMistake(f"{spec.kind} {spec.target}: {error}") from error
 
     def hit_by(self, fault: FaultTable) -> Sequence[TargetTable]:
         """The targets that the fault selects; none if its `target` is only a label, as for a `command` fault."""
-        resolved = self._resolve(fault.spec())
+        resolved = self.resolve(fault.spec())
         return [table for table in self._targets if resolved.affects(target_name(table))]
 
     def links_for(self, fault: FaultTable) -> str | None:
         """The links that the fault acts on: "peers", "clients", or None if it does not affect the network."""
-        return self._resolve(fault.spec()).links
+        return self.resolve(fault.spec()).links
 
     def source_of(self, spec: FaultSpec) -> TargetTable:
         """The target that the option `from` of a checked fault names."""
-        source = self._resolve(spec).source
+        source = self.resolve(spec).source
         return next(table for table, profile in zip(self._targets, self.profiles, strict=True) if profile is source)
 
     def with_links(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """All targets, with `links` enabled where a fault needs them. The others are spared the cost of a proxy."""
-        resolved = [self._resolve(fault.spec()) for fault in faults]
+        resolved = [self.resolve(fault.spec()) for fault in faults]
         return [
             with_links(table, {*table.link_kinds, *(one.links for one in faults_on(table, resolved) if one.links)})
             for table in self._targets
@@ -93,7 +93,7 @@ class Aims:
 
     def with_all_needed(self, faults: Sequence[FaultTable]) -> list[TargetTable]:
         """All targets, with `links`, `disk` and `clock` enabled where a fault needs them."""
-        resolved = [self._resolve(fault.spec()) for fault in faults]
+        resolved = [self.resolve(fault.spec()) for fault in faults]
         tables = []
         for table in self.with_links(faults):
             disks = {fault.disks.get(target_name(table)) for fault in resolved}

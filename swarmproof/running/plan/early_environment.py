@@ -16,5 +16,5 @@ def early_environment(plan: Plan) -> dict[str, str]:
         values |= {name: text.format_map(values) for name, text in SYSTEMS[table.kind].references.items()}
         fields = Fields(dict.fromkeys(table.reference_fields, node) | values)
         targets |= dict.fromkeys((table.name or table.kind, *table.instance_fields), fields)
-    guards = {name: value for table in plan.target for name, value in table._early_environment().items()}
+    guards = {name: value for table in plan.target for name, value in table.early_environment().items()}
     return guards | {name: expand(text, targets) for name, text in plan.load.env.items()}

@@ -85,10 +85,10 @@ class FaultTable(BaseModel):
         self.spec()
         return self
 
-    def _templates(self) -> list[tuple[str, str]]:
+    def templates(self) -> list[tuple[str, str]]:
         """(key, text) for each text that may contain references."""
         spec = self.spec()
-        return list(spec.options) if spec.kind == COMMAND else spec._version.texts() if spec._version else []
+        return list(spec.options) if spec.kind == COMMAND else spec.version.texts() if spec.version else []
 
     def spec(self) -> FaultSpec:
         given = (self.model_extra or {}).items()

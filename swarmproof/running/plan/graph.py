@@ -56,7 +56,7 @@ class Graph:
             for number, (name, table) in enumerate(tables)
         }
 
-    def _doubts(self) -> Iterator[PlacedError]:
+    def doubts(self) -> Iterator[PlacedError]:
         """Warnings about braces that are passed on to a program but may be a mistake."""
         for number, table in enumerate(self._tables.values()):
             for key, text in table.templates():

@@ -123,7 +123,7 @@ class LoadTable(BaseModel):
         return self
 
     @property
-    def _is_built_in(self) -> bool:
+    def is_built_in(self) -> bool:
         """Whether `locustfile` names one built-in scenario."""
         name = self.locustfile
         return name.isidentifier() and (resources.files("swarmproof") / "locustfiles" / f"{name}.py").is_file()
@@ -131,7 +131,7 @@ class LoadTable(BaseModel):
     def check_options(self) -> None:
         """Raise ValueError for an entry of `options` that another key of this table would override."""
         decided = {"users", "spawn_rate", "locustfile", *(["run_time"] if self.run_time is not None else [])}
-        if self.schedule() is not None and self._is_built_in:  # a locustfile may have options of these names
+        if self.schedule() is not None and self.is_built_in:  # a locustfile may have options of these names
             decided |= {"rate", "arrivals", "arrivals_seed", *(["max_lateness"] if self.max_lateness else [])}
         for name in decided.intersection(map(key_of, self.options)):
             key = "`seed` in the plan" if name == "arrivals_seed" else f"`{name}` in [load]"

@@ -161,7 +161,7 @@ def _obstacle(plan: Plan, launch: Launch, isolated: Mapping[str, str]) -> str | 
     for table in plan.target:
         if PACKETS in table.capabilities and NAMESPACES not in table.capabilities:
             return f"{target_name(table)} has a network of its own, which cannot be reached from them"
-        if table._outside_address and table._outside_address[0] not in LOCAL_HOSTS:
+        if table.outside_address and table.outside_address[0] not in LOCAL_HOSTS:
             return f"the external target {target_name(table)} cannot be reached from them; use a tunnel on 127.0.0.1"
     moved = {
         port: target_name(one) for one in plan.target if target_name(one) in isolated for port in assigned_ports([one])

@@ -54,7 +54,7 @@ def _addresses(plan: Plan) -> list[Address]:
     texts = [*plan.load.env.values(), *map(str, plan.load.options.values())]
     texts += [text for table in plan.target for _, text in (*table.templates(), *table.file_templates())]
     texts += [value for fault in plan.faults() for _, value in fault.options]
-    external = [Address(*address) for table in plan.target if (address := table._outside_address)]
+    external = [Address(*address) for table in plan.target if (address := table.outside_address)]
     return [*load_addresses(plan), *external, *(address for text in texts for address in addresses_in(text))]
 
 

@@ -13,7 +13,7 @@ def replaces_server(plan: Plan, host: str) -> bool:
     """Whether the plan has exactly one target, and a load with this host does not refer to it."""
     with suppress(PlacedError):  # a wrong reference is reported with the other options
         texts = (host, *plan.load.env.values())
-        return len(plan.target) == 1 and not any(plan._services.graph.references(text, ("load",)) for text in texts)
+        return len(plan.target) == 1 and not any(plan.services.graph.references(text, ("load",)) for text in texts)
     return False
 
 
@@ -22,10 +22,10 @@ def without_server(name: str, plan: Plan, text: str) -> tuple[str, list[str]]:
     values = {key: value for key, value in tomllib.loads(text).items() if key not in ("target", "fault")}
     values["title"] = f"The load of {name}, against the server of --host"
     values["thresholds"] = as_written(
-        limit_table((limit.left, limit.right) for limit in plan._limits if not limit.phase)
+        limit_table((limit.left, limit.right) for limit in plan.limits if not limit.phase)
     )
     values["load"].get("options", {}).pop("alone", None)  # the given server may have other clients
-    warnings = [f"the threshold '{limit}' is left out: it needs a fault" for limit in plan._limits if limit.phase]
+    warnings = [f"the threshold '{limit}' is left out: it needs a fault" for limit in plan.limits if limit.phase]
     if plan.fault:
         warnings.append(
             f"the faults of {name} are not injected, because --host replaces its server; to test yours under faults, "

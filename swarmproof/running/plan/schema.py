@@ -100,26 +100,30 @@ class Plan(BaseModel):
     _analysis: Services | None = PrivateAttr(None)
 
     @property
-    def _services(self) -> Services:
+    def warnings(self) -> tuple[str, ...]:
+        return self._warnings
+
+    @property
+    def services(self) -> Services:
         """The analysis of the targets. A copy of the plan shares it, unless the copy has other targets."""
         if self._analysis is None or not self._analysis.describes(self.target):
             self._analysis = Services.of(self.target)
         return self._analysis
 
     @property
-    def _limits(self) -> list[Limit]:
+    def limits(self) -> list[Limit]:
         """The thresholds, parsed."""
         return [read_limit(left, right) for left, right in self.thresholds.items()]
 
     def resolved_faults(self) -> list[ResolvedFault]:
         """Each fault with the targets that it selects, in the order of the plan."""
-        return [self._services.resolve(spec) for spec in self.faults()]
+        return [self.services.resolve(spec) for spec in self.faults()]
 
-    def _preflight(self, faults: Sequence[FaultSpec]) -> list[str]:
+    def preflight(self, faults: Sequence[FaultSpec]) -> list[str]:
         """Ask each target whether it may run with these faults. Returns what will be touched. Raises TargetError."""
         self.check_references()
-        uses = [use_of(spec, self._services.resolve(spec).targets) for spec in faults]
-        return [line for table in self.target for line in table._preflight(uses)]
+        uses = [use_of(spec, self.services.resolve(spec).targets) for spec in faults]
+        return [line for table in self.target for line in table.preflight_faults(uses)]
 
     @field_validator("claims")
     @classmethod
@@ -189,7 +193,7 @@ class Plan(BaseModel):
         self.check_tolerances()
         self.check_memory_limits()
         self._check_commands()
-        aims = self._services.aims
+        aims = self.services.aims
         aims.check_names()
         for number, fault in enumerate(self.fault):
             try:
@@ -204,11 +208,11 @@ class Plan(BaseModel):
 
     def check_references(self) -> list[Reference]:
         """Check all references and dependencies; returns the references of the load's host. Errors: PlacedError."""
-        graph = self._services.graph
+        graph = self.services.graph
         for variable, text in self.load.env.items():
             graph.references(text, ("load", "env", variable))
         for number, fault in enumerate(self.fault):
-            for key, text in fault._templates():
+            for key, text in fault.templates():
                 graph.references(text, ("fault", number, key))
         return graph.references(self.load.host or "", ("load", "host"))
 
@@ -224,7 +228,7 @@ class Plan(BaseModel):
 
     def check_memory_limits(self) -> None:
         """Raise PlacedError for a memory threshold that names no service of which the run takes samples."""
-        for limit in (limit for limit in self._limits if limit.metric == MEMORY):
+        for limit in (limit for limit in self.limits if limit.metric == MEMORY):
             known = dict.fromkeys(
                 name
                 for table in self.target
@@ -242,7 +246,7 @@ class Plan(BaseModel):
         ]
         for number, fault in enumerate(self.fault):
             spec = fault.spec()
-            if version := spec._version:
+            if version := spec.version:
                 texts = [*map(" ".join, (version.command, *version.migration)), *version.env.values()]
             else:
                 texts = [text for _, text in spec.options]
@@ -252,7 +256,7 @@ class Plan(BaseModel):
                 for table in self.target:
                     table.check_command(text, kind)
                     if (place[0], kind) == ("fault", COMMAND) or needs_privileges(text):
-                        table._check_unrouted(text)
+                        table.check_unrouted(text)
             except ValueError as error:
                 raise PlacedError(str(error), place) from error
 
@@ -273,22 +277,22 @@ class Plan(BaseModel):
             self._check_commands()
         except PlacedError as error:
             raise FaultMistake(str(error)) from error
-        aims = self._services.aims
+        aims = self.services.aims
         aims.check_names()
         for fault in self.fault:
             aims.check(fault)
 
     def kinds_hit_by(self, fault: FaultTable) -> set[str]:
         """The kinds of the targets that a fault selects."""
-        return {table.kind for table in self._services.aims.hit_by(fault)}
+        return {table.kind for table in self.services.aims.hit_by(fault)}
 
     def targets_with_links(self) -> list[TargetTable]:
         """All targets, with `links` enabled where a fault needs them."""
-        return self._services.aims.with_links(self.fault)
+        return self.services.aims.with_links(self.fault)
 
     def targets_to_start(self) -> list[TargetTable]:
         """All targets, with `links`, `disk` and `clock` enabled where a fault needs them."""
-        tables = self._services.aims.with_all_needed(self.fault)
+        tables = self.services.aims.with_all_needed(self.fault)
         if not self.check_references():
             return tables
         # A plan that uses references does not rely on the listed order.
@@ -301,7 +305,7 @@ class Plan(BaseModel):
 
 def _workloads_of(load: LoadTable) -> list[str] | None:
     """The workloads whose history the users will record; None if only the run can show that."""
-    is_built_in = load._is_built_in
+    is_built_in = load.is_built_in
     if is_built_in and load.locustfile not in _SCENARIOS_WITH_HISTORY:
         return []
     workload = str(load.options.get("workload", KEYS))
@@ -368,10 +372,10 @@ def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:
     expansion = Expansion(read_values(text, where, folder), text, where)
     remember(expansion.result)
     plan = check_plan(expansion.result, text, where, folder)
-    graph = plan._services.graph
-    doubts = list(graph._doubts())
+    graph = plan.services.graph
+    doubts = list(graph.doubts())
     for number, fault in enumerate(plan.fault):
-        for key, template in fault._templates():
+        for key, template in fault.templates():
             doubts += graph.doubts_in_fault(template, ("fault", number, key))
     plan._warnings = tuple(dict.fromkeys([*expansion.warnings, *(doubt.located(text, where) for doubt in doubts)]))
     return plan

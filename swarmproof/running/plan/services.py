@@ -32,12 +32,12 @@ class Services:
 
     def resolve(self, spec: FaultSpec) -> ResolvedFault:
         """The targets that a fault selects, and the links, disks and clocks that it needs."""
-        return self.aims._resolve(spec)
+        return self.aims.resolve(spec)
 
     @property
     def routes(self) -> Mapping[str, set[str]]:
         """For each process with references, the targets and instances whose address it is given."""
-        return self.aims._routes
+        return self.aims.routes
 
     @property
     def wiring(self) -> Mapping[str, Wiring]:

@@ -35,7 +35,7 @@ def _idle_pods(plan: Plan) -> list[str]:
     found, faults = [], plan.resolved_faults()
     for table in plan.target:
         name, pods = table.name or table.kind, len(table.member_names)
-        if (setting := table._why_uneven()) is None or pods < 2 or not any(one.affects(name) for one in faults):
+        if (setting := table.why_uneven()) is None or pods < 2 or not any(one.affects(name) for one in faults):
             continue
         if why := why_some_are_idle(setting, plan.load.users, pods):
             found.append(
@@ -73,7 +73,7 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
     if not any(fault.due_s < run_time_s for fault in schedule):
         found += [
             f"the threshold {limit.left} cannot be measured, and will count as missed: no fault is injected in this run"
-            for limit in plan._limits
+            for limit in plan.limits
             if limit.phase is not None or (limit.needs_a_fault and plan.fault)  # `recovery` also covers other outages
         ]
     return [f"{sentence}; a longer run (-t) would reach it" if plan.fault else sentence for sentence in found]

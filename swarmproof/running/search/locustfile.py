@@ -6,5 +6,5 @@ from swarmproof.running.search.variants import BasePlan
 
 def remember_secret_options(base: BasePlan) -> None:
     """Only the locustfile's parser knows which of the plan's options have `is_secret=True`. Raises TargetError."""
-    if base.plan.load.options and not is_built_in(base._resolved.scenario):
-        _ = base._resolved.checked_defines
+    if base.plan.load.options and not is_built_in(base.resolved.scenario):
+        _ = base.resolved.checked_defines

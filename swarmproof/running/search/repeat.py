@@ -26,9 +26,9 @@ def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, s
     )
 
     def search() -> None:
-        if base._resolved.lacks_end:
+        if base.resolved.lacks_end:
             raise PlanError(NO_RUN_TIME)
-        if base._resolved.needs_shape and base._resolved.shapes:  # spares each run the import that finds the shape
+        if base.resolved.needs_shape and base.resolved.shapes:  # spares each run the import that finds the shape
             series.base = replace(base, launch={**base.launch, "may_be_endless": True})
         for number in range(runs):
             series.say_verdict(series.run_as_given(source, options, base.plan.seed + number))

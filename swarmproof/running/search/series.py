@@ -151,7 +151,7 @@ class Series:
 
     def _preflight(self, faults: Sequence[FaultSpec]) -> None:
         try:
-            lines = self.base.plan._preflight(faults)
+            lines = self.base.plan.preflight(faults)
         except TargetError as error:
             raise PlanError(str(error)) from error
         for line in lines:

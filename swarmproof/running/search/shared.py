@@ -20,7 +20,7 @@ def shared_by_runs(plan: Plan, folder: Path, say: Callable[[str], None]) -> Iter
         context = Context(held.enter_context(Guard()), folder / "nodes", say=say)
         variables: dict[str, str] = {}
         for table in plan.target:
-            variables |= held.enter_context(table._shared_by_runs(context))
+            variables |= held.enter_context(table.shared_by_runs(context))
         yield variables
     finally:
         with undisturbed():

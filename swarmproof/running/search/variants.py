@@ -68,7 +68,7 @@ class BasePlan:
         return Path(self.values["folder"]) if "folder" in self.values else None
 
     @cached_property
-    def _resolved(self) -> ResolvedPlan:
+    def resolved(self) -> ResolvedPlan:
         return ResolvedPlan(self.plan, self.folder, Launch(**self.launch))
 
     @property
@@ -88,7 +88,7 @@ class BasePlan:
         """
         values = copy.deepcopy(self.values)
         values["load"] |= {"run_time": f"{run_time_s}s", **load}
-        kept = [(one.left, one.right) for one in self.plan._limits if faults or not one.needs_a_fault]
+        kept = [(one.left, one.right) for one in self.plan.limits if faults or not one.needs_a_fault]
         thresholds = as_written(limit_table(kept))
         values |= {"title": title, "fault": list(map(self._table_of, faults)) or None, "thresholds": thresholds or None}
         without_none: Values = as_json(values, "plan")
@@ -98,7 +98,7 @@ class BasePlan:
         """A deploy of the plan keeps its options as they were written, with their tables and `{env.NAME}`."""
         table = table_of(spec)
         for own, written in zip(self.plan.faults(), self.values.get("fault", ()), strict=False):
-            if spec._version and own.options == spec.options:
+            if spec.version and own.options == spec.options:
                 return table | {name: written[name] for name, _ in spec.options}
         return table
 

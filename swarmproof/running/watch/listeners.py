@@ -66,8 +66,8 @@ class Listeners:
                 self._planned[member.name] = [member.endpoint] if member.endpoint else places
         self._is_certain = {one.name for target in targets for one in target.members if one.endpoint}
         self._links = list(links)
-        self._published = {name: found for one in targets for name, found in one._published_addresses().items()}
-        self._external = [one.name for target in targets for one in target._selectable if one._is_external]
+        self._published = {name: found for one in targets for name, found in one.published_addresses().items()}
+        self._external = [one.name for target in targets for one in target.selectable_members if one.is_external]
         self._seen: dict[str, set[str]] = {name: set() for name in self.nodes}
         self._hidden: dict[str, set[str]] = {name: set() for name in self.nodes}
         self.ports = frozenset(port for places in self._planned.values() for _, port in places)

@@ -76,7 +76,7 @@ class _Service:
         process, last = self.member.process, self.exits[-1] if self.exits else None
         if last and last.back_ns is None and process.starts > last.starts:
             last.back_ns = process.started_ns
-        if not reads_health or (health := self.member._last_health_check()) is None:
+        if not reads_health or (health := self.member.last_health_check()) is None:
             return
         # The check ended between two polls. The engine's own times may be from another clock.
         earliest_ns, self.asked_ns = self.asked_ns, time.monotonic_ns()
@@ -122,7 +122,7 @@ class _Service:
             return
         process.wait_until_reported()
         is_reported = bool(self.exits) and self.exits[-1].starts == process.starts
-        if not (is_reported or is_disk_failure(self.member)) and self.member._is_missing():
+        if not (is_reported or is_disk_failure(self.member)) and self.member.is_missing():
             text = f"{name} was not running at the end: it {process.describe_end()}"
             self.observations.append(Observation(EXIT, name, text))
 
@@ -166,7 +166,7 @@ class ServiceWatch:
     def start(self, load_start_ns: int, follows_fault: Callable[[], bool]) -> None:
         """`follows_fault` tells whether a fault is active, or its recovery deadline has yet to pass."""
         self._load_start_ns = load_start_ns
-        parents = [one.member for one in self._all() if one.member._has_unknown_children]
+        parents = [one.member for one in self._all() if one.member.has_unknown_children]
         local = [one.process for one in parents if isinstance(one.process, ChildProcess)]
         self._children = [ChildWatch(node, load_start_ns, follows_fault) for node in local]
         self._not_checked = ["the child processes in containers"] if len(local) < len(parents) else []
@@ -174,7 +174,7 @@ class ServiceWatch:
             self._poll_children()  # before any fault
             self._children_thread = threading.Thread(target=self._follow_children, name="children", daemon=True)
             self._children_thread.start()
-        if any(service.member._has_health_check for service in self._all()):
+        if any(service.member.has_health_check for service in self._all()):
             self._thread = threading.Thread(target=self._follow, name="health", daemon=True)
             self._thread.start()
 
@@ -221,7 +221,7 @@ class ServiceWatch:
         self._of_targets = []
         for target in self._targets:
             if isinstance(target, ClusterTarget) and late.get(target.name):
-                if why := target._why_unobservable():
+                if why := target.why_unobservable():
                     self._failures.append(Observation(FAILED_HARNESS, target.name, why))
                 else:
                     absent.update(late[target.name])
@@ -254,7 +254,7 @@ class ServiceWatch:
         """Only the clients' own connections show whether an external service was there; it gets no probe."""
         for target in self._targets:
             try:
-                found = target._reachability()
+                found = target.reachability()
             except TargetError:  # the proxy's exit is reported
                 continue
             count = f"{found.failed} of {found.attempts} connections failed"
@@ -351,7 +351,7 @@ class ServiceWatch:
             return ""
         starts = member.process.starts
         try:
-            return member._probe_health()
+            return member.probe_health()
         except TargetError:
             if not member.process.wait_for_exit(_MIN_WAIT_S) and member.process.starts == starts:
                 raise

@@ -103,7 +103,7 @@ class TrafficWatch:
     """Enter it when the targets are ready. What it sees before the load shows their idle traffic."""
 
     def __init__(self, supervisor: Supervisor, load: Sequence[Node]) -> None:
-        links = supervisor.link_control._opened() if isinstance(supervisor.link_control, LinkControl) else []
+        links = supervisor.link_control.opened() if isinstance(supervisor.link_control, LinkControl) else []
         self._listeners = Listeners(supervisor.targets, links)
         self._nodes = [*self._listeners.nodes.items(), *((LOAD, node) for node in load)]
         self._hub = supervisor._hub

@@ -147,8 +147,8 @@ class CommandCluster(CommandTarget, OwnCluster):
 
     def _start_members(self) -> None:
         plans = [plan for parts in self._peer_links.values() for plan in parts]
-        if plans and self._around.link_control is not None:
-            self._around.link_control.open(LOOPBACK, plans)
+        if plans and self.around.link_control is not None:
+            self.around.link_control.open(LOOPBACK, plans)
         if self._reads_logs:  # lines without a term are ordered by when they are seen
             self.start_watching()
         super()._start_members()

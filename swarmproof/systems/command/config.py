@@ -155,7 +155,7 @@ class CommandTable(DataTable):
             texts["leader"] = [self.leader] if isinstance(self.leader, str) else self.leader
         return [(key, text) for key, values in texts.items() for text in values]
 
-    def _check_version(self, version: Version) -> None:
+    def check_version(self, version: Version) -> None:
         if version.image or version.container:
             key = "image" if version.image else "container"
             raise ValueError(f"`{key}` does not apply to a command; give the new version's `command` or `env`")

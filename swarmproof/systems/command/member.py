@@ -20,7 +20,7 @@ _BOUND_WITHIN_S = 3.0
 class CommandMember(Member):
     """The process of the command."""
 
-    _has_unknown_children = True
+    has_unknown_children = True
 
     def __init__(
         self,

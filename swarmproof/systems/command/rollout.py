@@ -40,7 +40,7 @@ class CommandRollout(ByRestart):
     def install(self, member: Member, *, is_new: bool) -> None:
         self._provide_data(member)
         process = _process_of(member)
-        process.command, process._env = (self._new if is_new else self._old)[member]
+        process.command, process.env = (self._new if is_new else self._old)[member]
 
     def migrate(self, give_up: Callable[[], bool]) -> None:
         """It has the placeholders and the new environment of the first instance."""
@@ -48,8 +48,8 @@ class CommandRollout(ByRestart):
         self._provide_data(first)
         for words in self.version.migration:
             command = [self._expand(word, first) for word in words]
-            spec = NodeSpec("the migration", command, self.site.directory, self._new[first][1], target._cwd)
-            self._run_step(target._around.node(spec), command, give_up)
+            spec = NodeSpec("the migration", command, self.site.directory, self._new[first][1], target.cwd)
+            self._run_step(target.around.node(spec), command, give_up)
 
     def _changed(self, member: Member) -> _Settings:
         command, env = self._old[member]
@@ -72,4 +72,4 @@ def _process_of(member: Member) -> ChildProcess:
 
 def _settings_of(member: Member) -> _Settings:
     process = _process_of(member)
-    return process.command, process._env or {}
+    return process.command, process.env or {}

@@ -62,7 +62,7 @@ class CommandTarget(Target):
         `data`: the folder that it writes to, seen from where it starts. `other_texts`: a subclass's, with placeholders.
         """
         self.name = name
-        self._around = around
+        self.around = around
         self._link_control = around.link_control if CLIENTS in links else None
         try:
             words = split_words(command)
@@ -71,7 +71,7 @@ class CommandTarget(Target):
         if not words:
             raise TargetError(f"the command of target {name} is empty; give the program and its arguments")
         self._words, self._env = [with_home(word) for word in words], env or {}
-        self._ready, self._ready_within_s, self._host, self._cwd = ready, ready_within_s, host, cwd
+        self._ready, self._ready_within_s, self._host, self.cwd = ready, ready_within_s, host, cwd
         self._before, self._before_within_s, self._files = before, before_within_s, files
         self._is_group = instances is not None
         self._is_extended = bool(instances or before or files)
@@ -144,7 +144,7 @@ class CommandTarget(Target):
         finally:
             for one in self._instances:
                 if one.files:
-                    self._around.guard.remove(one.files)
+                    self.around.guard.remove(one.files)
 
     def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout | None:
         return CommandRollout(self, members, version, site) if version.changes or version.migration else None
@@ -165,7 +165,7 @@ class CommandTarget(Target):
         return text
 
     def _prepare(self) -> None:
-        around = self._around
+        around = self.around
         for one in self._instances:
             if one.data.is_new and one.data.path is not None:
                 one.data.path.mkdir(parents=True, exist_ok=True)
@@ -222,7 +222,7 @@ class CommandTarget(Target):
         return []
 
     def _expand(self, text: str, one: Instance) -> str:
-        return expand(self._with_lists(text, one), self._around.seen_by(one.name, self._targets), self._own(one))
+        return expand(self._with_lists(text, one), self.around.seen_by(one.name, self._targets), self._own(one))
 
     def _environment(self, one: Instance) -> dict[str, str]:
         return {"PATH": path_with_own_scripts()} | {name: self._expand(text, one) for name, text in self._env.items()}
@@ -237,9 +237,9 @@ class CommandTarget(Target):
             one.name,
             [self._expand(word, one) for word in self._words],
             parse_ready(ready, one.port, one.host if probes_itself else LOOPBACK),
-            self._around,
+            self.around,
             env=self._environment(one),
-            cwd=self._cwd,
+            cwd=self.cwd,
             ready_within_s=self._ready_within_s,
             data=one.data.path,
             port=one.port if self._has_port else None,
@@ -249,7 +249,7 @@ class CommandTarget(Target):
 
     def _step(self, key: str, words: Sequence[str]) -> Node:
         """It has the environment and the files of the first instance."""
-        first, folder = self._instances[0], self._around.nodes_dir / self.name / key
+        first, folder = self._instances[0], self.around.nodes_dir / self.name / key
         command = [self._expand(word, first) for word in words]
         name = f"the `{key}` command of {self.name}"
-        return self._around.node(NodeSpec(name, command, folder, self._environment(first), self._cwd))
+        return self.around.node(NodeSpec(name, command, folder, self._environment(first), self.cwd))

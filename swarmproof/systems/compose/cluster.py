@@ -51,12 +51,12 @@ class ContainerNode(ContainerMember, OwnMember):
 
 class ComposeCluster(OwnCluster):
     kind = "compose"
-    _is_only_routed = True
+    is_only_routed = True
     _members: Sequence[ContainerNode]
 
     def __init__(self, name: str, stack: Stack, around: Context, settings: ClusterSettings) -> None:
-        self.name, self.stack, self._around, self._settings = name, stack, around, settings
-        self.leader_key, self.elected_within_s, self._cwd = settings.leader, settings.leader_within_s, settings.folder
+        self.name, self.stack, self.around, self._settings = name, stack, around, settings
+        self.leader_key, self.elected_within_s, self.cwd = settings.leader, settings.leader_within_s, settings.folder
         self._members = [
             ContainerNode(number, stack.instances[instance], port)
             for number, (instance, port) in enumerate(settings.ports.items(), 1)
@@ -81,10 +81,10 @@ class ComposeCluster(OwnCluster):
         }
 
     def start(self) -> None:
-        name, folder = f"the `init` command of {self.name}", self._around.nodes_dir / self.name / "init"
+        name, folder = f"the `init` command of {self.name}", self.around.nodes_dir / self.name / "init"
         commands = [[self._for_node(word, 1, str) for word in words] for words in self._settings.init]
         env = self._leader_environment(1)
-        steps = [self._around.node(NodeSpec(name, command, folder, env, self._cwd)) for command in commands]
+        steps = [self.around.node(NodeSpec(name, command, folder, env, self.cwd)) for command in commands]
         if self._reads_logs:
             self.start_watching()
         run_steps(self.name, "init", steps, self._settings.init_within_s, self._cancelled)

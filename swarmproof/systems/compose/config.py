@@ -165,18 +165,18 @@ class ComposeTable(TargetTableBase):
                 )
             service.use_port(inner)
 
-    def _check_unrouted(self, command: str) -> None:
+    def check_unrouted(self, command: str) -> None:
         for address, name, inner in self.definition.real.addresses_in(command):
             raise ValueError(
                 f"this command would reach {name} of your real stack at {address}, since the ports of command faults "
                 f"and of sudo do not lead to the run; use a built-in fault, or {{{name}:{inner}}}"
             )
 
-    def _early_environment(self) -> dict[str, str]:
+    def early_environment(self) -> dict[str, str]:
         return routing.environment_before_the_run(self.definition)
 
     @contextmanager
-    def _shared_by_runs(self, context: Context) -> Iterator[Mapping[str, str]]:
+    def shared_by_runs(self, context: Context) -> Iterator[Mapping[str, str]]:
         if not any("build" in entry for entry in self.definition.model["services"].values()):
             yield {}
             return
@@ -197,7 +197,7 @@ class ComposeTable(TargetTableBase):
             found.append("`docker compose --profile '*' config` fails, so only selected services' ports are routed")
         return found
 
-    def _preflight(self, faults: Sequence[FaultUse]) -> list[str]:
+    def preflight_faults(self, faults: Sequence[FaultUse]) -> list[str]:
         if names := ", ".join(name for name in self.definition.services if name in self._built_by_default):
             return [f"{names}: will build the current source; to test the `image` instead, set build_images = false"]
         return []
@@ -247,7 +247,7 @@ class ServiceTable(TargetTableBase):
             raise ValueError(f"{name} has several containers; use a proxy in front of them, or one, such as {example}")
         service.use_port(port)
 
-    def _check_version(self, version: Version) -> None:
+    def check_version(self, version: Version) -> None:
         if version.container:
             raise ValueError("`container` applies to Kubernetes; the fault's target names the service")
         definition, name = self._whole.definition, self._services[0].name

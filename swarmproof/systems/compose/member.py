@@ -28,7 +28,7 @@ class ContainerMember(Member):
     process: Container
     observation_lag_s = EXIT_REPORTED_WITHIN_S
     paused_by = "its container is frozen"
-    _has_unknown_children = True
+    has_unknown_children = True
 
     def __init__(self, container: Container, service: Service, ports: Mapping[int, int], ready_within_s: float) -> None:
         self.name, self.process, self.service, self.ports = container.name, container, service, ports
@@ -36,9 +36,9 @@ class ContainerMember(Member):
         #: Whether it has been seen listening, so that it is no one-shot job.
         self._is_server = False
         #: Whether it is ready without listening on a port that only the file names.
-        self._may_stay_silent = False
+        self.may_stay_silent = False
         #: Whether the run went on without it, as an optional dependency that failed at the start.
-        self._is_left_out = False
+        self.is_left_out = False
 
     @property
     def stop_grace_s(self) -> float:
@@ -55,14 +55,14 @@ class ContainerMember(Member):
         return may_be_job and self.process.has_ended and self.process.exit_code == 0
 
     @property
-    def _has_health_check(self) -> bool:
-        return self.process.has_health_check and not self._is_left_out
+    def has_health_check(self) -> bool:
+        return self.process.has_health_check and not self.is_left_out
 
-    def _last_health_check(self) -> HealthCheck | None:
-        return last_check(self.process) if self._has_health_check and self.process.state is State.RUNNING else None
+    def last_health_check(self) -> HealthCheck | None:
+        return last_check(self.process) if self.has_health_check and self.process.state is State.RUNNING else None
 
-    def _probe_health(self) -> str:
-        if self._is_left_out or self.service.is_job:
+    def probe_health(self) -> str:
+        if self.is_left_out or self.service.is_job:
             return ""
         if self.process.is_stopped_by_kernel():
             return "it is paused"
@@ -70,10 +70,10 @@ class ContainerMember(Member):
             return run_check(self.process)
         if not self.listens():
             return "it no longer listens on a port that the plan uses"
-        return self._silence() if self._is_server else ""
+        return self.silence() if self._is_server else ""
 
-    def _is_missing(self) -> bool:
-        return not (self._is_left_out or self.has_completed)
+    def is_missing(self) -> bool:
+        return not (self.is_left_out or self.has_completed)
 
     def can_pause_now(self) -> bool:
         return not (self.process.has_health_check and check_is_starting(self.process))
@@ -110,7 +110,7 @@ class ContainerMember(Member):
             raise TargetNotStarted(container.with_log(f"{self.name} {verb}: it {container.describe_end()}"))
         unmet = "it has not finished" if self.service.is_job else self._unmet()
         if isinstance(unmet, _Silent) and not self._is_server and waited_s > within_s:
-            self._may_stay_silent, unmet = True, ""
+            self.may_stay_silent, unmet = True, ""
         if unmet and waited_s > within_s:
             again = f", and was started {container.starts} times" if container.recovers else ""
             message = f"{self.name} was not ready within {within_s:g} s (ready_within): {unmet}{again}"
@@ -120,17 +120,17 @@ class ContainerMember(Member):
             self._is_server = bool(self._ports_to_await()) if found is None else any(found.values())
         return not unmet
 
-    def _silence(self) -> str:
+    def silence(self) -> str:
         """If it only fails to listen on ports that the plan does not name, the description of that."""
         unmet = "" if self.service.is_job else self._unmet()
         return unmet if isinstance(unmet, _Silent) else ""
 
-    def _is_unhealthy(self) -> bool:
+    def is_unhealthy(self) -> bool:
         return bool((self.process.inspect()["State"].get("Health") or {}).get("Status") == "unhealthy")
 
     def _ports_to_await(self) -> list[int]:
         tcp = [port for port, protocol in self.service.declared if protocol == "tcp"]
-        return [] if self._may_stay_silent else [port for port in tcp if port not in DEBUGGER_PORTS]
+        return [] if self.may_stay_silent else [port for port in tcp if port not in DEBUGGER_PORTS]
 
     def _unmet(self) -> str:
         """Why it is not ready; empty if it is."""

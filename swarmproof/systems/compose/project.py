@@ -89,7 +89,7 @@ class Project:
                 entry["image"] = image
                 entry.pop("build", None)
 
-    def _publish(self, service: str, inner: int, protocol: str, port: int) -> None:
+    def publish(self, service: str, inner: int, protocol: str, port: int) -> None:
         """Publish an inner port on a further port of 127.0.0.1."""
         entry = {"host_ip": LOOPBACK, "published": str(port), "target": inner, "protocol": protocol}
         self.model["services"][service]["ports"].append(entry)

@@ -30,7 +30,7 @@ class ComposeRollout(ByRestart):
 
     def prepare(self) -> None:
         for line in self._project.provide_image(_service_of(self._members[0]), self.version.image):
-            self._stack._around.say(line)
+            self._stack.around.say(line)
 
     def is_change(self) -> bool:
         return not all(map(self.runs_new, self._members))

@@ -39,7 +39,7 @@ class Route(NamedTuple):
 def routes_of(definition: Definition) -> list[Route]:
     """The plan's own settings come before the other ways in which the stack may have been started."""
     routes: dict[tuple[str, str, int], Route] = {}
-    for one in definition.real._published:
+    for one in definition.real.published:
         service = definition.services.get(one.service)
         is_served = service is not None and not service.is_job and (one.inner, one.protocol) in service.ports
         instances = list(service.instances) if service and is_served else [""]
@@ -91,7 +91,7 @@ def take_ports(routes: Sequence[Route], why: str, held: ExitStack) -> list[Route
 def environment_before_the_run(definition: Definition) -> dict[str, str]:
     """For a process that only imports the locustfile: all published ports are closed. Errors: TargetNotStarted."""
     variables = {PROJECT_VARIABLE: "swarmproof-not-started"}
-    if spans := [[one.protocol, one.ports.start, one.ports.stop] for one in definition.real._published]:
+    if spans := [[one.protocol, one.ports.start, one.ports.stop] for one in definition.real.published]:
         if obstacle := why_unavailable():
             _refuse_if_in_use(routes_of(definition), obstacle)
         else:
@@ -109,7 +109,7 @@ def learn_ports_in_use(definition: Definition, engine: Engine) -> None:
                 for port in container.get("Ports") or ():
                     entry = {"published": port.get("PublicPort"), "target": port["PrivatePort"]}
                     entry |= {"protocol": port["Type"], "host_ip": port.get("IP", "")}
-                    definition.real._published.append(published_by(service, entry))
+                    definition.real.published.append(published_by(service, entry))
 
 
 def _refuse_if_in_use(routes: Sequence[Route], why: str) -> None:

@@ -33,7 +33,7 @@ _MAX_ADDRESSES = 1000
 
 class Stack(Target):
     kind = "compose"
-    _is_only_routed = True
+    is_only_routed = True
     address = ""
     _members = ()
 
@@ -44,7 +44,7 @@ class Stack(Target):
         self.labels = cleanup.labels_for(self.project)
         #: Whether the plan has any, so that the sidecars must work before the load starts.
         self.has_network_faults = False
-        self._definition, self._around = definition, around
+        self._definition, self.around = definition, around
         routing.learn_ports_in_use(definition, self.engine)
         self._routes = routing.routes_of(definition)
         withhold(route.port for route in self._routes)
@@ -52,7 +52,7 @@ class Stack(Target):
         #: Set by a search for its runs: a JSON object of the images that it has built, by service.
         self._images_variable = f"SWARMPROOF_IMAGES_{name.encode().hex()}"
         self._limits: list[str] = []
-        self._failed: Collection[str] = ()
+        self.failed: Collection[str] = ()
         self.instances = {
             instance: self._member(instance, service, ready_within_s)
             for service in definition.services.values()
@@ -71,36 +71,36 @@ class Stack(Target):
         self.routes_in_effect: list[routing.Route] = []
 
     def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
-        self.guard._environment[routing.PROJECT_VARIABLE] = self.project
+        self.guard.environment[routing.PROJECT_VARIABLE] = self.project
         if not (routes := [route for route in self._routes if route.port not in taken]):
             return
         self.routes_in_effect = routes
         if not (obstacle := why_unavailable()):
             ports = {instance: member.ports for instance, member in self.instances.items()}
-            self.guard._redirects += routing.redirects_for(routes, ports)
+            self.guard.redirects += routing.redirects_for(routes, ports)
         if obstacle or has_outside_workers:
             why = obstacle or "it does not start the workers of --expect-workers"
             for route in routing.take_ports(routes, why, self._held_ports):
                 service = self._definition.services[route.service].instances[route.instance]
-                self.compose._publish(service, route.inner, route.protocol, route.port)
-        self.guard._environment |= routing.proxy_exceptions()
+                self.compose.publish(service, route.inner, route.protocol, route.port)
+        self.guard.environment |= routing.proxy_exceptions()
         for line in routing.describe(routes):
-            self._around.say(line)
+            self.around.say(line)
 
-    def _routed_addresses(self) -> list[str]:
+    def routed_addresses(self) -> list[str]:
         return [f"tcp://{one.host or LOOPBACK}:{one.port}" for one in self._routes[:_MAX_ADDRESSES] if one.instance]
 
     def build_for_runs(self) -> dict[str, str]:
         """Only provide the images, until `stop`. Returns the environment with which runs use them."""
         self._claim()
         for line in self.compose.provide_images():
-            self._around.say(line)
+            self.around.say(line)
         services = self._definition.model["services"]
         built = [name for name, entry in services.items() if "build" in entry]
         images = {name: self.compose.model["services"][name]["image"] for name in built}
         return {self._images_variable: json.dumps(images)}
 
-    def _split_folders(self) -> list[str]:
+    def split_folders(self) -> list[str]:
         return list(split_folders(self._definition))
 
     def limits(self) -> list[str]:
@@ -146,7 +146,7 @@ class Stack(Target):
             container.wait_for_exit(KILL_WITHIN_S)
 
     def _member(self, name: str, service: Service, ready_within_s: float) -> ContainerMember:
-        container = Container(name, self.engine, self._around.nodes_dir / name, service.policy)
+        container = Container(name, self.engine, self.around.nodes_dir / name, service.policy)
         ports = {port: free_ports(1)[0] for port, _ in service.ports}
         return ContainerMember(container, service, ports, ready_within_s)
 
@@ -154,19 +154,19 @@ class Stack(Target):
         for service, image in json.loads(os.environ.get(self._images_variable, "{}")).items():
             self.compose.use_image(service, image)
         for line in self.compose.provide_images():
-            self._around.say(line)
+            self.around.say(line)
         ids = self.compose.create()
         for name, member in self.instances.items():
             member.process.adopt(ids[member.service.instances[name]])
         self.compose.copy_folders(self.labels)
 
     def _start_containers(self) -> None:
-        startup = Startup(self.instances, self._definition.services, self.compose, self._around.say)
+        startup = Startup(self.instances, self._definition.services, self.compose, self.around.say)
         startup.run()
-        self._failed = startup.failed
+        self.failed = startup.failed
         for name, member in self.instances.items():
             if name in startup.failed:
-                member._is_left_out = True
+                member.is_left_out = True
                 self._limits.append(f"the stack with {name}, an optional dependency that failed at the start")
                 continue
             member.process.on_death = self._on_death
@@ -178,13 +178,13 @@ class Stack(Target):
         member = self.instances[container.name]
         if member.has_completed and not member.process.was_signalled:
             # A worker may also exit with 0 when a fault takes its database away.
-            if has_job_name(member.service.name) or not self._around.has_had_fault():
+            if has_job_name(member.service.name) or not self.around.has_had_fault():
                 self._note_job(member)
                 return
             message += "; if it is a one-shot job, list it in `jobs`"
-        if self._around.on_death:
-            self._around.on_death(container, message)
+        if self.around.on_death:
+            self.around.on_death(container, message)
 
     def _note_job(self, member: ContainerMember) -> None:
-        self._around.say(f"{member.name} exited with code 0, and counts as a one-shot job")
+        self.around.say(f"{member.name} exited with code 0, and counts as a one-shot job")
         self._limits.append(f"whether {member.name}, which exited with code 0, should have kept running")

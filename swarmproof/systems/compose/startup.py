@@ -45,16 +45,16 @@ class Startup:
                 self._stop_awaiting_idle_ports([self._members[name] for name in self._began.keys() - ready])
             time.sleep(POLL_S)
         for member in self._members.values():
-            if member._may_stay_silent:
+            if member.may_stay_silent:
                 self._say(f"{member.name} listens on none of its published ports; going on, as the plan names none")
 
     def _is_ready(self, name: str) -> bool:
         member = self._members[name]
-        is_optional = member.service._is_optional and not member.service.used
+        is_optional = member.service.is_optional and not member.service.used
         try:
             if member.is_ready(time.monotonic() - self._began[name]):
                 return True
-            if not (is_optional and member._is_unhealthy()):
+            if not (is_optional and member.is_unhealthy()):
                 return False
             problem = f"{name} is unhealthy"
         except (TargetNotReady, TargetNotStarted) as error:
@@ -87,9 +87,9 @@ class Startup:
             self._period = now, used
         elif now - since > _IDLE_FOR_S:
             self._period = now, used
-            if all(member._silence() for member in pending):
+            if all(member.silence() for member in pending):
                 for member in pending:
-                    member._may_stay_silent = True
+                    member.may_stay_silent = True
 
 
 def _cpu_s(member: ContainerMember) -> float:

@@ -13,7 +13,7 @@ from swarmproof.targets.runtime.errors import TargetError
 
 class ServiceTarget(Target):
     kind = "compose"
-    _is_only_routed = True
+    is_only_routed = True
     _members: Sequence[ContainerMember]
 
     def __init__(self, name: str, stack: Stack) -> None:
@@ -28,15 +28,15 @@ class ServiceTarget(Target):
     def default_host(self) -> str:
         raise TargetError('[load] needs a host with a service and its inner port, such as host = "http://{web:8080}"')
 
-    def _published_addresses(self) -> dict[str, list[str]]:
+    def published_addresses(self) -> dict[str, list[str]]:
         routes = self.stack.routes_in_effect
         return {
             member.name: [address_of(one.host or "::", one.port) for one in routes if one.instance == member.name]
             for member in self._members
         }
 
-    def _is_in_service(self) -> bool:
-        return not all(member.process.has_ended or member.name in self.stack._failed for member in self._members)
+    def is_in_service(self) -> bool:
+        return not all(member.process.has_ended or member.name in self.stack.failed for member in self._members)
 
     def start(self) -> None:
         pass

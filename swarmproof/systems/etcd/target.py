@@ -119,4 +119,4 @@ class EtcdTarget(ClusterTarget):
         return members
 
     def _data_dir(self, name: str) -> Path:
-        return self._around.nodes_dir / name / "data"
+        return self.around.nodes_dir / name / "data"

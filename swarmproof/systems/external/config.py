@@ -54,7 +54,7 @@ class ExternalTable(TargetTableBase):
         return frozenset({CLIENTS})
 
     @property
-    def _outside_address(self) -> tuple[str, int]:
+    def outside_address(self) -> tuple[str, int]:
         url = parse_url(self.url)
         return url.host, url.port
 

@@ -16,7 +16,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 class _LinkEnd(Member):
     """What a network fault selects in place of the service. Its process has no command and is never started."""
 
-    _is_external = True
+    is_external = True
 
     def __init__(self, name: str, context: Context) -> None:
         self.name = name
@@ -49,7 +49,7 @@ class ExternalTarget(Target):
             remember_url_path(url.through(LOOPBACK, self._port))
 
     @property
-    def _selectable(self) -> Sequence[Member]:
+    def selectable_members(self) -> Sequence[Member]:
         return (self._end,)
 
     def references(self) -> Mapping[str, str]:
@@ -62,11 +62,11 @@ class ExternalTarget(Target):
     def rows(self) -> list[MemberRow]:
         return [MemberRow(self.name, self.kind, self.address, None, "external")]
 
-    def _ready_line(self) -> str:
+    def ready_line(self) -> str:
         return redact(f"{self.name} is external: {self.address} leads to {self._url.origin}")
 
-    def _reachability(self) -> Reachability:
-        links = self._control._reachability(self.name)
+    def reachability(self) -> Reachability:
+        links = self._control.reachability(self.name)
         worst = max(links, key=lambda one: (one.has_last_failed, one.failed))
         return worst._replace(
             attempts=sum(one.attempts for one in links),

@@ -8,5 +8,5 @@ KUBERNETES = System(
     scenarios=(),
     protocol="",
     needs_plan=True,
-    _faults=f"{__name__}.faults:FAULTS",
+    faults=f"{__name__}.faults:FAULTS",
 )

@@ -151,7 +151,7 @@ class KubernetesTable(TargetTableBase):
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         return list(isolation.differences(self.definition, self._names)) if self._names else []
 
-    def _preflight(self, faults: Sequence[FaultUse]) -> list[str]:
+    def preflight_faults(self, faults: Sequence[FaultUse]) -> list[str]:
         self.definition.planned_faults = [fault for fault in faults if preflight.concerns(self.definition, fault)]
         lines = preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
         if self._names:
@@ -193,7 +193,7 @@ class WorkloadTable(TargetTableBase):
         return {f"{self._whole.name or self.kind}/pods"}
 
     @property
-    def _callees(self) -> Set[str]:
+    def callees(self) -> Set[str]:
         return callees_of(self._whole.definition, self._spec)
 
     def publish(self, name: str, port: int) -> None:
@@ -210,10 +210,10 @@ class WorkloadTable(TargetTableBase):
             "fault that has no effect on the clients; send load through a Service that selects only its pods"
         ]
 
-    def _why_uneven(self) -> str:
+    def why_uneven(self) -> str:
         return self._whole.definition.why_uneven(self._spec.name)
 
-    def _check_version(self, version: Version) -> None:
+    def check_version(self, version: Version) -> None:
         """All options apply. The preflight checks them against the workload."""
 
     def build(self, context: Context) -> Target:

@@ -93,7 +93,7 @@ class Slot:
 
 class PodMember(Member):
     process: Slot
-    _has_unknown_children = True
+    has_unknown_children = True
 
     def __init__(self, name: str, directory: Path, workload: "Workload") -> None:
         self.name, self.process, self.workload = name, Slot(name, directory), workload
@@ -120,6 +120,6 @@ class PodMember(Member):
         self.workload.wait_until(is_replaced, give_up, self.workload.ready_within_s + old.grace_s)
         return self.pod
 
-    def _is_missing(self) -> bool:
+    def is_missing(self) -> bool:
         """Its workload knows whether it is still wanted."""
         return False

@@ -100,18 +100,18 @@ class Stack(Target):
         fields = {"context": self.cluster.context, "namespace": self.namespace.name}
         return fields | ({"url": self.address} if self.address else {})
 
-    def _routed_addresses(self) -> list[str]:
+    def routed_addresses(self) -> list[str]:
         return [f"tcp://{way.address}" for way in self.entrances.ways.values()]
 
     def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
-        if "KUBECONFIG" not in self.guard._environment:  # with several namespaces, the first
+        if "KUBECONFIG" not in self.guard.environment:  # with several namespaces, the first
             file = self._log_path.with_name("kubeconfig")
-            self.guard._environment |= kubeconfig.environment_for(self.cluster, self.namespace.name, file)
+            self.guard.environment |= kubeconfig.environment_for(self.cluster, self.namespace.name, file)
 
-    def _why_missed_by(self, host: str | None) -> str:
+    def why_missed_by(self, host: str | None) -> str:
         return self.entrances.why_missed_by(host)
 
-    def _permit(self, fault: FaultUse) -> None:
+    def permit_fault(self, fault: FaultUse) -> None:
         preflight.check_fault(self.definition, self.namespace.name, fault)
         self.agents.note_injection(fault)
 
@@ -162,7 +162,7 @@ class Stack(Target):
                 self._exists = False
                 self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT, wanted=False)
 
-    def _not_restored(self) -> str:
+    def not_restored(self) -> str:
         return self.changes.problem
 
     def _create_namespace(self) -> None:
@@ -254,8 +254,8 @@ class Stack(Target):
         for line in self.entrances.find(deadline, self._check_cancelled) if self.needs_local_addresses else ():
             self._around.say(line)
         if table := self.entrances.host_table():
-            table |= json.loads(self.guard._environment.get(host_table.VARIABLE, "{}"))
-            self.guard._environment[host_table.VARIABLE] = json.dumps(table)
+            table |= json.loads(self.guard.environment.get(host_table.VARIABLE, "{}"))
+            self.guard.environment[host_table.VARIABLE] = json.dumps(table)
 
     def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:
         workloads = self.workloads.values()

@@ -27,10 +27,10 @@ class WorkloadTarget(Target):
     def default_host(self) -> str:
         raise TargetError('[load] needs a host with a Service and its port, such as host = "http://{web:80}"')
 
-    def _entrances(self) -> list[str] | None:
+    def load_entrances(self) -> list[str] | None:
         return None if self.stack.definition.public_hosts else self.stack.entrances.of(self.name)
 
-    def _shared_entrances(self) -> Mapping[str, str]:
+    def shared_entrances(self) -> Mapping[str, str]:
         return self.stack.entrances.shared_by(self.name)
 
     def start(self) -> None:

@@ -42,7 +42,7 @@ class Workload:
         self.body: Object = {}
         self.incidents = Incidents(self.name, say)
         self.closed = threading.Event()
-        self._logs, self._events = logs, events
+        self.logs, self.events = logs, events
         self._pods: dict[str, Pod] = {}
         self._lock = threading.RLock()
         self._rollouts = 0
@@ -136,10 +136,10 @@ class Workload:
         """The error for a workload that does not become ready, with its warning events and the end of a log."""
         leaving = [f"pod {pod.name} is still terminating" for pod in self.pods if pod.is_terminating]
         message = f"{self.name} {what}: {self.why_unsettled() or next(iter(leaving), 'its rollout has not finished')}"
-        warnings = self._events.warnings_about(self.name, [pod for pod in self.pods if not pod.is_ready], since_ns)
+        warnings = self.events.warnings_about(self.name, [pod for pod in self.pods if not pod.is_ready], since_ns)
         message += "".join(separator + line for line in warnings)
         unready = next((member for member in self.members if member.pod and not member.answers()), None)
-        if unready and unready.pod and (lines := self._logs.last_output(unready.pod)):
+        if unready and unready.pod and (lines := self.logs.last_output(unready.pod)):
             message += separator + describe_log(unready.process.log_path, lines if "\n" in separator else lines[-1:])
         return TargetNotReady(message)
 
@@ -175,13 +175,13 @@ class Workload:
             if member and not pod.is_live:
                 member.process.pod, member.process.ended_ns = None, time.monotonic_ns()
             self._fill_members()
-            self._logs.follow(pod, self.log_path_of(pod))
+            self.logs.follow(pod, self.log_path_of(pod))
             self._note_availability()
 
     def log_path_of(self, pod: Pod | None) -> Path:
         """A pod that fills no member writes to the log of its last one, or else of the first."""
         member = self.member_of(pod) if pod else None
-        known = self._logs.path_of(pod) if pod else None
+        known = self.logs.path_of(pod) if pod else None
         return member.process.log_path if member else known or self.members[0].process.log_path
 
     def _expects_loss(self, pod: Pod) -> bool:
@@ -212,8 +212,8 @@ class Workload:
                 if pod.has_started:  # otherwise the report would count two restarts
                     slot.started_ns = pod.started_ns
                 slot.command = [f"pod {pod.name}", *(one["image"] for one in pod.body["spec"]["containers"])]
-                self._logs.note(slot.log_path, f"{member.name} is pod {pod.name}")
-                self._logs.follow(pod, slot.log_path)
+                self.logs.note(slot.log_path, f"{member.name} is pod {pod.name}")
+                self.logs.follow(pod, slot.log_path)
 
     def _note_availability(self) -> None:
         is_available = self.is_available()

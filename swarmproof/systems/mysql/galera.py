@@ -73,11 +73,11 @@ class GaleraTarget(StoreTarget):
     }
 
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
-        room = min(max(2 * self._around.users, CONNECTIONS[0]), CONNECTIONS[-1])
+        room = min(max(2 * self.around.users, CONNECTIONS[0]), CONNECTIONS[-1])
         self._settings, self._provider_options = options({"max_connections": room, **settings})
         require_library("pymysql", self.kind)
-        self._programs = MariaDbPrograms(self._around.guard)
-        self._folder = self._programs.folder_for_data(self._around.nodes_dir, self.kind)
+        self._programs = MariaDbPrograms(self.around.guard)
+        self._folder = self._programs.folder_for_data(self.around.nodes_dir, self.kind)
         self._views = Views()
 
     def prepare(self) -> None:
@@ -106,8 +106,8 @@ class GaleraTarget(StoreTarget):
         self._programs.end()
         super().stop()
         for member in self.members:
-            self._around.guard.remove(member.data_dir)
-            self._around.guard.remove(member.data_dir.with_name(TEMPORARY))
+            self.around.guard.remove(member.data_dir)
+            self.around.guard.remove(member.data_dir.with_name(TEMPORARY))
 
     def _start_once(self) -> None:
         super()._start_once()

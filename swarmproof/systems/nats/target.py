@@ -250,7 +250,7 @@ class NatsTarget(StoreTarget):
         self._announced = self._announced_ports(names, route_ports)
         members: list[NatsMember] = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
-            command = [program, "-c", str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments]
+            command = [program, "-c", str(self.around.nodes_dir / name / CONFIGURATION), *self._arguments]
             member = self._new_member(NatsMember, node, port, route_ports[node - 1], command)
             member.monitor_port = monitor_ports[node - 1]
             members.append(member)

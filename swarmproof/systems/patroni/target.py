@@ -52,29 +52,29 @@ class PatroniTarget(PostgresCluster):
         super().prepare()
         client_port, peer_port = free_ports(2)
         urls = [f"http://{LOOPBACK}:{port}" for port in (client_port, peer_port)]
-        home = self._around.nodes_dir / f"{self.name}-etcd"
+        home = self.around.nodes_dir / f"{self.name}-etcd"
         command = [find_etcd(), "--name", "n1", "--data-dir", str(home / "data"), "--initial-cluster", f"n1={urls[1]}"]
         command += ["--listen-client-urls", urls[0], "--advertise-client-urls", urls[0]]
         command += ["--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1]]
-        self._etcd = self._around.node(NodeSpec(home.name, command, home))
-        self._around.guard.protect(home / "data")
+        self._etcd = self.around.node(NodeSpec(home.name, command, home))
+        self.around.guard.protect(home / "data")
         self._etcd.start()
         self._etcd.wait_until(lambda: accepts(LOOPBACK, client_port), READY_WITHIN_S, f"listen on port {client_port}")
         for member, port, announced in zip(self.members, free_ports(len(self.members)), self._announced, strict=True):
             text = json.dumps(self._configuration(member, port, announced, client_port), indent=1)  # JSON is YAML
             path = _configuration_file(member.data_dir)
             path.parent.mkdir(mode=0o700, exist_ok=True)
-            self._around.guard.protect(path.parent)
+            self.around.guard.protect(path.parent)
             self._programs.write(path, text)
             self._programs.give(path.parent)
 
     def stop(self) -> None:
         super().stop()
         for member in self.members:
-            self._around.guard.remove(_configuration_file(member.data_dir).parent)
+            self.around.guard.remove(_configuration_file(member.data_dir).parent)
         if self._etcd is not None:
             self._etcd.stop()
-            self._around.guard.remove(self._etcd.directory / "data")
+            self.around.guard.remove(self._etcd.directory / "data")
 
     def _command(self, name: str, port: int, data_dir: Path) -> Sequence[str]:
         return [require_program(self.kind, "patroni", PROGRAM), str(_configuration_file(data_dir))]

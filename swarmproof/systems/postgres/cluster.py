@@ -67,12 +67,12 @@ class PostgresCluster(StoreTarget):
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
         for setting in settings:
             check_setting(self.kind, setting, reserved=setting.lower() in _OURS)
-        room = min(max(2 * self._around.users, CONNECTIONS[0]), CONNECTIONS[-1])
+        room = min(max(2 * self.around.users, CONNECTIONS[0]), CONNECTIONS[-1])
         self._settings: dict[str, Setting] = {**DEFAULTS, "max_connections": room, **settings}
         self._password = secrets.token_urlsafe(24)
-        self._programs = Programs(self._around.guard, {"PGPASSWORD": self._password})
+        self._programs = Programs(self.around.guard, {"PGPASSWORD": self._password})
         require_library("psycopg", self.kind)
-        self._folder = self._programs.folder_for_data(self._around.nodes_dir, "postgres")
+        self._folder = self._programs.folder_for_data(self.around.nodes_dir, "postgres")
 
     @abstractmethod
     def _command(self, name: str, port: int, data_dir: Path) -> Sequence[str]:
@@ -120,7 +120,7 @@ class PostgresCluster(StoreTarget):
     def stop(self) -> None:
         super().stop()
         for member in self.members:
-            self._around.guard.remove(member.data_dir)
+            self.around.guard.remove(member.data_dir)
 
     def _start_once(self) -> None:
         super()._start_once()

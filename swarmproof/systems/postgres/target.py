@@ -87,7 +87,7 @@ class PostgresTarget(PostgresCluster):
     def _start_once(self) -> None:
         super()._start_once()
         if len(self.members) > 1:
-            self._failover = Failover(self.members, self._around.say)
+            self._failover = Failover(self.members, self.around.say)
             for member in self.members:
                 member.failover = self._failover
 
@@ -108,7 +108,7 @@ class PostgresTarget(PostgresCluster):
     def _make_data(self, first: PostgresMember) -> None:
         """Errors: TargetError; when the server refuses a setting, in its own words."""
         password_file = first.data_dir.with_name("password")
-        self._around.guard.write_secret(password_file, self._password)
+        self.around.guard.write_secret(password_file, self._password)
         self._programs.give(password_file)
         data, home = first.data_dir, first.process.directory
         words: list[str | Path] = ["initdb", "-D", data, "-U", ADMINISTRATOR]
@@ -117,7 +117,7 @@ class PostgresTarget(PostgresCluster):
         try:
             self._programs.run(home, words, PROGRAM_WITHIN_S)
         finally:
-            self._around.guard.remove(password_file)
+            self.around.guard.remove(password_file)
         (data / "pg_hba.conf").write_text("\n".join(ACCESS) + "\n")
         with (data / "postgresql.conf").open("a") as file:  # and not as options: pg_rewind has to see them, too
             file.write(_lines(self._settings))

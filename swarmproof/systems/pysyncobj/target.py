@@ -25,7 +25,7 @@ class PySyncObjTarget(ClusterTarget):
         for node, (name, port, peer_port) in enumerate(zip(names, ports, peer_ports, strict=True), start=1):
             command = own_program(MODULE, "--id", str(node), "--port", str(port))
             command += ["--peers", peers, "--peer-port", str(peer_port)]
-            command += ["--data-dir", str(self._around.nodes_dir / name / "data")]
+            command += ["--data-dir", str(self.around.nodes_dir / name / "data")]
             command += self._arguments
             members.append(self._new_member(ClusterMember, node, port, peer_port, command, env=own_environment()))
         return members

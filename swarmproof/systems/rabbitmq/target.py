@@ -99,9 +99,7 @@ class RabbitMqTarget(StoreTarget):
     def prepare(self) -> None:
         """Start the name server, write each server's configuration. Errors: TargetError."""
         super().prepare()
-        self._around.guard.write_secret(
-            self._home / COOKIE, secrets.token_hex(), 0o400
-        )  # the mode that Erlang requires
+        self.around.guard.write_secret(self._home / COOKIE, secrets.token_hex(), 0o400)  # the mode that Erlang requires
         (self._home / "definitions.json").write_text(json.dumps(self._definitions()))
         for name in (PLUGINS, ADVANCED):  # without its own a server reads those of the machine in /etc
             (self._home / name).write_text("[].\n")
@@ -115,7 +113,7 @@ class RabbitMqTarget(StoreTarget):
         super().stop()
         for epmd in self._epmds.values():
             epmd.stop()
-        self._around.guard.remove(self._home / COOKIE)
+        self.around.guard.remove(self._home / COOKIE)
 
     def _ports(self) -> list[int]:
         return [*super()._ports(), self._epmd_port, *(member.asking_port for member in self.members)]
@@ -163,7 +161,7 @@ class RabbitMqTarget(StoreTarget):
         require_library("amqp", self.kind)
         program, version = find_rabbitmq()
         self._has_mirrors = version[0] < WITHOUT_MIRRORS
-        self._home = self._around.nodes_dir / f"{self.name}-{NAME_SERVER}"
+        self._home = self.around.nodes_dir / f"{self.name}-{NAME_SERVER}"
         names, ports = self._allocate("amqp://")
         peer_ports, asking_ports = free_ports(self._count), free_ports(self._count)
         self._epmd_port = free_ports(1)[0]
@@ -172,14 +170,14 @@ class RabbitMqTarget(StoreTarget):
             "ERL_EPMD_PORT": str(self._epmd_port),
             "ERL_CRASH_DUMP_SECONDS": "0",  # it would be written to where the user stands
         }
-        hub, hosts = self._around.hub, {name: self._around.host_of(name) for name in names}
+        hub, hosts = self.around.hub, {name: self.around.host_of(name) for name in names}
         self._epmds = {hosts[name]: self._name_server(name, environment) for name in (names if hub else names[:1])}
         if hub is not None:
             environment = environment | {"RABBITMQ_USE_LONGNAME": "true"}
             self._use_addresses([*hosts.values()], ports)
         members: list[RabbitMqMember] = []
         for place, (name, port, asking_port) in enumerate(zip(names, ports, asking_ports, strict=True)):
-            folder = (self._around.nodes_dir / name).absolute()
+            folder = (self.around.nodes_dir / name).absolute()
             own = {
                 "RABBITMQ_NODENAME": erlang_name(name, hosts[name]),
                 "ERL_EPMD_ADDRESS": hosts[name],
@@ -208,9 +206,9 @@ class RabbitMqTarget(StoreTarget):
 
     def _name_server(self, member: str, env: Mapping[str, str]) -> Node:
         """A server registers only with an epmd on its own host, so each namespace needs one."""
-        command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", self._around.host_of(member)]
-        folder = self._home / member if self._around.hub else self._home
-        return self._around.beside(member).node(NodeSpec(self._home.name, command, directory=folder, env=env))
+        command = [NAME_SERVER, "-port", str(self._epmd_port), "-address", self.around.host_of(member)]
+        folder = self._home / member if self.around.hub else self._home
+        return self.around.beside(member).node(NodeSpec(self._home.name, command, directory=folder, env=env))
 
     def _use_addresses(self, hosts: Sequence[str], ports: Sequence[int]) -> None:
         """Point the client links, or else the clients, at the nodes' namespaces."""

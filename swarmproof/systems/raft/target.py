@@ -33,16 +33,16 @@ class RaftTarget(ClusterTarget):
 
     @property
     def _secret_file(self) -> Path:
-        return self._around.nodes_dir / f"{self.name}.secret"
+        return self.around.nodes_dir / f"{self.name}.secret"
 
     def prepare(self) -> None:
         """Write the secret, open the links."""
         super().prepare()
-        self._around.guard.write_secret(self._secret_file, secrets.token_hex(SECRET_BYTES) + "\n")
+        self.around.guard.write_secret(self._secret_file, secrets.token_hex(SECRET_BYTES) + "\n")
 
     def stop(self) -> None:
         super().stop()
-        self._around.guard.remove(self._secret_file)
+        self.around.guard.remove(self._secret_file)
 
     def _make_members(self) -> Sequence[ClusterMember]:
         names, ports = self._allocate("kv://", framed=True)
@@ -55,10 +55,10 @@ class RaftTarget(ClusterTarget):
             command = own_program("swarmproof.servers.raft", "--id", str(node), "--host", LOOPBACK)
             command += ["--port", str(port), "--peer-port", str(peer_port)]
             command += ["--peers", _addresses(ways[node - 1].values()), *cluster]
-            command += ["--data-dir", str(self._around.nodes_dir / name / "data")]
+            command += ["--data-dir", str(self.around.nodes_dir / name / "data")]
             command += ["--secret-file", str(self._secret_file)]
-            command += ["--disk-faults", str(self._around.nodes_dir / name / DISK_FAULTS_NAME)]
-            command += [*room_for(self._around.users, self._arguments, "--max-clients"), *self._arguments]
+            command += ["--disk-faults", str(self.around.nodes_dir / name / DISK_FAULTS_NAME)]
+            command += [*room_for(self.around.users, self._arguments, "--max-clients"), *self._arguments]
             members.append(self._new_member(RaftMember, node, port, peer_port, command, env=own_environment()))
         return members
 

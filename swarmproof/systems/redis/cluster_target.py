@@ -111,13 +111,13 @@ class RedisClusterTarget(RedisTarget):
 
     def open_links_to(self, masters: Sequence[OtherMaster]) -> None:
         """What the nodes say to those beside them. Their answer would do to keep a node that is cut off the master."""
-        if self.has_peer_links and self._around.link_control is not None:
+        if self.has_peer_links and self.around.link_control is not None:
             callers = [*(member.name for member in self.members), OTHERS]
             plans = [
                 LinkPlan(link_name(caller, OTHERS), master.announced_bus_port, master.bus_port, part=master.name)
                 for master, caller in product(masters, callers)
             ]
-            self._around.link_control.open(LOOPBACK, plans)
+            self.around.link_control.open(LOOPBACK, plans)
 
     def _make_members(self) -> Sequence[ClusterMember]:
         members = super()._make_members()
@@ -151,7 +151,7 @@ class RedisClusterTarget(RedisTarget):
         return lines
 
     def _make_watchers(self) -> Target:
-        return OtherMasters(self, self._around)
+        return OtherMasters(self, self.around)
 
     def _peer_port(self, port: int) -> int:
         return free_ports(1)[0]

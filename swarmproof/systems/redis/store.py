@@ -211,7 +211,7 @@ class RedisStore(Store):
         removed = remove_keys(self._servers(), self.prefix, mark)
         return [f"{removed:,} key{'s' * (removed != 1)}"] if removed else []
 
-    def _evictions(self) -> dict[str, int]:
+    def eviction_counts(self) -> dict[str, int]:
         from swarmproof.systems.redis.safety import evictions
 
         return evictions(self._servers())

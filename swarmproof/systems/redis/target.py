@@ -160,7 +160,7 @@ class RedisTarget(StoreTarget):
         return lines
 
     def _make_watchers(self) -> Target:
-        return SentinelTarget(self, self._around, find_redis())
+        return SentinelTarget(self, self.around, find_redis())
 
     def _make_members(self) -> Sequence[ClusterMember]:
         require_library("redis", self.kind)
@@ -169,7 +169,7 @@ class RedisTarget(StoreTarget):
         announced = self._announced_ports(names, ports)
         members: list[RedisMember] = []
         for node, (name, port) in enumerate(zip(names, ports, strict=True), start=1):
-            command = [program, str(self._around.nodes_dir / name / CONFIGURATION), *self._arguments]
+            command = [program, str(self.around.nodes_dir / name / CONFIGURATION), *self._arguments]
             member = self._new_member(self.member_class, node, port, self._peer_port(port), command)
             member.failovers, member.announced_port = self._failovers, announced[node - 1]
             members.append(member)

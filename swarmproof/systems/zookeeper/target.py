@@ -96,7 +96,7 @@ class ZooKeeperTarget(StoreTarget):
     }
 
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
-        synced = {"forceSync": "yes"} if self._around.disk is not None else {}
+        synced = {"forceSync": "yes"} if self.around.disk is not None else {}
         self._settings = _lines({**DEFAULTS, **synced, **settings})
 
     def prepare(self) -> None:
@@ -123,7 +123,7 @@ class ZooKeeperTarget(StoreTarget):
         ]
         members = []
         for number, name in enumerate(names, start=1):
-            folder = self._around.nodes_dir / name
+            folder = self.around.nodes_dir / name
             command = [java, *JAVA_OPTIONS, f"-Dzookeeper.log.dir={folder}", *self._arguments]
             if self.has_peer_links:
                 command.append(f"-Djdk.net.hosts.file={folder / HOSTS}")

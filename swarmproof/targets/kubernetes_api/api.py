@@ -32,14 +32,14 @@ class Api:
     """Safe to use from several threads. Calls raise ApiError and ApiUnreachable."""
 
     def __init__(self, context: str, kubeconfig: Path | None) -> None:
-        self.context, self._login = context, Login(context, kubeconfig)
+        self.context, self.login = context, Login(context, kubeconfig)
         from kubernetes.client.rest import RESTClientObject  # an extra
 
-        settings = self._login.settings
+        settings = self.login.settings
         settings.connection_pool_maxsize = _CONNECTIONS
         self.server: str = settings.host
         self._pool = RESTClientObject(settings).pool_manager
-        self._pool.connection_pool_kw["ssl_context"] = self._login.tls
+        self._pool.connection_pool_kw["ssl_context"] = self.login.tls
 
     def call(
         self, method: str, path: str, query: Query | None = None, body: Any = None, content_type: str = ""
@@ -67,16 +67,16 @@ class Api:
 
     def channel(self, path: str, query: Query) -> Channel:
         """Open a WebSocket."""
-        settings, options = self._login.settings, dict[str, Any]()
+        settings, options = self.login.settings, dict[str, Any]()
         if isinstance(self._pool, urllib3.ProxyManager):
             proxy = urlsplit(settings.proxy)
             options = {"http_proxy_host": proxy.hostname, "http_proxy_port": proxy.port, "proxy_type": "http"}
-        tls = {"context": self._login.tls, "server_hostname": settings.tls_server_name}
+        tls = {"context": self.login.tls, "server_hostname": settings.tls_server_name}
         try:
             connection = websocket.create_connection(
                 "ws" + self._url(path, query).removeprefix("http"),
                 timeout=ANSWER_WITHIN_S,
-                header=self._login.headers(),
+                header=self.login.headers(),
                 subprotocols=["v4.channel.k8s.io"],
                 sslopt={key: value for key, value in tls.items() if value},
                 skip_utf8_validation=True,
@@ -93,7 +93,7 @@ class Api:
     def _open(
         self, method: str, path: str, query: Query | None, body: Any, content_type: str, *, read_s: float | None
     ) -> Any:
-        headers = {"Accept": "application/json, */*", "User-Agent": "swarmproof", **self._login.headers()}
+        headers = {"Accept": "application/json, */*", "User-Agent": "swarmproof", **self.login.headers()}
         if body is not None:
             headers["Content-Type"] = content_type or "application/json"
         try:

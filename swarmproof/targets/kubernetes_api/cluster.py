@@ -18,7 +18,7 @@ class Cluster:
     def __init__(self, context: str, kubeconfig: Path | None = None) -> None:
         self.context, self.kubeconfig = context, kubeconfig
         self._api = Api(context, kubeconfig)
-        self.server, self.login = self._api.server, self._api._login
+        self.server, self.login = self._api.server, self._api.login
 
     def read(self, path: str, query: Query | None = None) -> Object:
         """GET any path, such as /version or /api/v1/nodes."""

@@ -25,9 +25,9 @@ class Registration:
     """Kubernetes removes it together with `owner`, if that is given. Errors: TargetError."""
 
     def __init__(self, namespace: Namespace, run: str, owner: Object | None = None) -> None:
-        self._namespace, self._name = namespace, f"swarmproof-{run}-{secrets.token_hex(2)}"
+        self._namespace, self.name = namespace, f"swarmproof-{run}-{secrets.token_hex(2)}"
         self._ended = threading.Event()
-        metadata: Object = {"name": self._name, "labels": {labels.RUN: run, labels.ROLE: ROLE}, **_annotations()}
+        metadata: Object = {"name": self.name, "labels": {labels.RUN: run, labels.ROLE: ROLE}, **_annotations()}
         if owner is not None:
             reference = {key: owner[key] for key in ("apiVersion", "kind")}
             metadata["ownerReferences"] = [reference | {key: owner["metadata"][key] for key in ("name", "uid")}]
@@ -39,12 +39,12 @@ class Registration:
         self._ended.set()
         with suppress(TargetError):
             if is_clean:
-                self._namespace.delete("leases", self._name)
+                self._namespace.delete("leases", self.name)
 
     def _renew(self) -> None:
         while not self._ended.wait(RENEW_EVERY_S):
             with suppress(TargetError):
-                self._namespace.patch("leases", self._name, {"metadata": _annotations()}, how="merge")
+                self._namespace.patch("leases", self.name, {"metadata": _annotations()}, how="merge")
 
 
 def note_of(lease: Object) -> RunNote | None:

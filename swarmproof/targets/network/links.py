@@ -165,7 +165,7 @@ class LinkControl:
             self.names |= {plan.name for plan in plans}
             self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
 
-    def _opened(self) -> list[LinkPlan]:
+    def opened(self) -> list[LinkPlan]:
         """With both hosts filled in."""
         with self._changing:
             return list(self._plans.values())
@@ -207,17 +207,17 @@ class LinkControl:
                 total.update(found[part])
         return totals
 
-    def _add_rule(self, owner: int, names: Sequence[str], rule: HttpRule, seed: int) -> None:
-        """Apply an HTTP rule to these links, until `_count_rule` ends it."""
+    def add_rule(self, owner: int, names: Sequence[str], rule: HttpRule, seed: int) -> None:
+        """Apply an HTTP rule to these links, until `count_rule` ends it."""
         parts = [part for name in names for part in self._parts_of(name)]
         self._ask({"command": "rule", "owner": owner, "links": parts, "text": rule.text, "seed": seed})
 
-    def _count_rule(self, owner: int, *, ends: bool = False) -> HttpCounts:
+    def count_rule(self, owner: int, *, ends: bool = False) -> HttpCounts:
         return HttpCounts(*self._ask({"command": "rule-counts", "owner": owner, "end": ends})["counts"])
 
-    def _reachability(self, name: str) -> list[Reachability]:
+    def reachability(self, name: str) -> list[Reachability]:
         """For each link to the service `name`, which the run did not start."""
-        parts = [plan.full_name for plan in self._opened() if plan.name.partition(">")[2] == name]
+        parts = [plan.full_name for plan in self.opened() if plan.name.partition(">")[2] == name]
         return [Reachability(*one) for one in self._ask({"command": "reachability", "links": parts})["links"]]
 
     def _parts_of(self, name: str) -> set[str]:

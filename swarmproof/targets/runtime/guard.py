@@ -73,10 +73,10 @@ class Guard:
         self._watchdog: subprocess.Popen[bytes] | None = None
         self._closed = False
         #: Applied to every process that is started from now on. Linux only; see `sockets.redirect_trial`.
-        self._redirects: list[Redirect] = []
+        self.redirects: list[Redirect] = []
         self._is_redirecting = True
         #: Added to the environment of every process.
-        self._environment: dict[str, str] = {}
+        self.environment: dict[str, str] = {}
         self._spawner = threading.Thread(target=self._spawn_forever, name="spawner", daemon=True)
         self._spawner.start()
 
@@ -106,7 +106,7 @@ class Guard:
         """
         account = account_for(user)
         own = {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name} if account else {}
-        added = {**self._environment, **own, **(env or {})}
+        added = {**self.environment, **own, **(env or {})}
         environment = {**os.environ, **added} if added else None
         whose = account.pw_name if account else ""
 
@@ -128,7 +128,7 @@ class Guard:
     @property
     def starts_plainly(self) -> bool:
         """Whether `spawn` adds neither redirected ports nor variables to a process."""
-        return not (self._redirects or self._environment)
+        return not (self.redirects or self.environment)
 
     def adopt(self, tree: ProcessTree) -> None:
         """Take charge of a process from `start_under_keeper`: it is ended when the guard closes."""
@@ -210,9 +210,9 @@ class Guard:
             self._is_redirecting = True
 
     def _redirection(self, command: Sequence[str]) -> object:
-        if not (self._redirects and self._is_redirecting) or needs_privileges(" ".join(command)):
+        if not (self.redirects and self._is_redirecting) or needs_privileges(" ".join(command)):
             return None
-        return [self._redirects, local_hosts()]
+        return [self.redirects, local_hosts()]
 
     def _tell(self, verb: str, subject: Sequence[int] | Sequence[str]) -> None:
         """Write one line to the watchdog; start it, or a new one when somebody killed it. Under the lock."""

@@ -104,7 +104,7 @@ class ChildProcess:
         self.started_ns = 0  # monotonic, of the last start and the last end
         self.ended_ns: int | None = None
         self._guard = guard
-        self._env = env
+        self.env = env
         self._cwd = cwd
         self._user = user
         self._leaves = leaves
@@ -175,7 +175,7 @@ class ChildProcess:
             program = self.command[0]
             if self._cwd is not None and os.sep in program:
                 program = str(self._cwd / program)
-            if shutil.which(program, path=(self._env or os.environ).get("PATH")) is None:
+            if shutil.which(program, path=(self.env or os.environ).get("PATH")) is None:
                 raise TargetNotStarted(
                     f"cannot start {self.name}: there is no program {program!r}; install it or correct the command"
                 )
@@ -186,7 +186,7 @@ class ChildProcess:
                     tree = self._guard.spawn(
                         [*self.before, *self.command],
                         output=log,
-                        env=self._env,
+                        env=self.env,
                         cwd=self._cwd,
                         user=self._user,
                         leaves=self._leaves,

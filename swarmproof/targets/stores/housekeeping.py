@@ -120,7 +120,7 @@ class Housekeeper:
         self.connect_within_s = CONNECT_WITHIN_S
         self.can_remove = bool(kind.having(["remove_run"]))
         self.can_list = bool(kind.having(["list_runs"]))
-        self._counts_evictions = bool(kind.having(["_evictions"]))
+        self._counts_evictions = bool(kind.having(["eviction_counts"]))
         self._new_store = new_store
         self._nodes = [node._replace(timeout_s=REQUEST_WITHIN_S) for node in nodes]
 
@@ -173,7 +173,7 @@ class Housekeeper:
     def evictions(self) -> dict[str, int]:
         """How many keys each leader's process has evicted so far. Empty if that is not known; never raises."""
         with suppress(ClusterError):
-            found = self._at_all_leaders(lambda store: store._evictions()) if self._counts_evictions else []
+            found = self._at_all_leaders(lambda store: store.eviction_counts()) if self._counts_evictions else []
             return {server: count for counts in found for server, count in counts.items()}
         return {}
 

@@ -237,7 +237,7 @@ class Store:
         """
         raise NotImplementedError
 
-    def _evictions(self) -> dict[str, int]:
+    def eviction_counts(self) -> dict[str, int]:
         """Return how many keys each server process has evicted so far, by a name that a restart changes."""
         return {}
 

@@ -109,7 +109,7 @@ class System:
     #: Whether `swarmproof up KIND` is not enough to start it.
     needs_plan: bool = False
     #: Its own implementations of faults, as "module:TABLE"; see `swarmproof.faults.variants`.
-    _faults: str = ""
+    faults: str = ""
 
 
 def _checked(kind: str, system: object) -> object:

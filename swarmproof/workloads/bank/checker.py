@@ -81,7 +81,7 @@ class BankChecker(Checker):
     def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
         claimed = asked.claims if asked.claims in CLAIMS else NO_DEBTS
         own = judged_apart(events, partial(check, claimed=claimed, total=asked.initial, start_ns=asked.start_ns))
-        own = with_contention(own, events, _accesses, is_required=asked._requires_overlap) if asked.timed else own
+        own = with_contention(own, events, _accesses, is_required=asked.requires_overlap) if asked.timed else own
         return with_durability(own, partial(lost_transfers.losses, start_ns=asked.start_ns), events, asked)
 
     def resembles(self, events: Sequence[Event]) -> bool:

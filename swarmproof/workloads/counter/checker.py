@@ -137,7 +137,7 @@ class CounterChecker(SessionlessChecker):
     def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
         initial = asked.initial or 0
         own = partial(check, initial=initial, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
-        search = partial(losses, initial=initial, is_foreign=asked._is_foreign)
+        search = partial(losses, initial=initial, is_foreign=asked.is_foreign)
         return [check_totals(own, search, with_keys(events), asked)]
 
     def resembles(self, events: Sequence[Event]) -> bool:

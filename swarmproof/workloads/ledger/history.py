@@ -84,7 +84,7 @@ class Writes:
     #: By ref, why a write is indeterminate, such as `PARTIAL` or `STOPPED`.
     causes: dict[str, str] = field(default_factory=dict)
     #: By row, for the writes that have a value.
-    _values: dict[int, Values] = field(default_factory=dict)
+    field_values: dict[int, Values] = field(default_factory=dict)
     #: By ref or id, a moment within each write or edit whose connection lacked the requests of `on_start`.
     without_setup: dict[str, list[int]] = field(default_factory=dict)
 
@@ -109,7 +109,7 @@ class FinalRead:
     #: By id, the ref that a lookup returned.
     stored: dict[str, str] = field(default_factory=dict)
     #: By ref or id.
-    _values: dict[str, Values] = field(default_factory=dict)
+    field_values: dict[str, Values] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -121,11 +121,11 @@ class LedgerHistory:
     #: Why the read is missing or cannot be trusted.
     problem: str = ""
     #: The changes, the deletions and what was passed to `saw`.
-    _steps: list[Step] = field(default_factory=list)
-    _reads_may_be_stale: bool = False
+    steps: list[Step] = field(default_factory=list)
+    reads_may_be_stale: bool = False
     #: The statuses that its `refused` lists.
     _refused: list[int] = field(default_factory=list)
-    _resource: "ResourceFacts | None" = None
+    resource: "ResourceFacts | None" = None
 
 
 def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
@@ -142,7 +142,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
                 if kind is SAW:
                     call_ns, request = 0 if ref[2] is None else call_ns - int(ref[2]), intern(ref[3])
                 step = kind, key, values, call_ns, return_ns or LARGEST, _OUTCOMES[status], request or "", len(ref) == 3
-                ledgers[name]._steps.append(new_tuple(Step, step))
+                ledgers[name].steps.append(new_tuple(Step, step))
                 continue
             if what != WRITE:
                 if what == DECLARE:  # before the writes that follow it are misread as damaged
@@ -155,7 +155,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
                     ref, server_id, attempts, values = ref
                     if type(values) is not str:
                         raise TypeError(f"a value must be a string, not {values!r}")
-                    writes._values[len(writes.refs)] = values
+                    writes.field_values[len(writes.refs)] = values
                 else:
                     ref, server_id, attempts = ref
                 if attempts > 1:
@@ -185,16 +185,16 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         by_kind[event.what].append(event)
     for event in by_kind[DECLARE]:
         if event.value.get("edits"):
-            ledger._reads_may_be_stale = bool(event.value.get("reads_may_be_stale"))
+            ledger.reads_may_be_stale = bool(event.value.get("reads_may_be_stale"))
             continue
         within_s, follows = event.value.get("within_s"), event.value.get("follows")
         ledger.within_s = None if within_s is None else float(within_s)
         ledger._refused += map(int, event.value.get("refused", ()))
         ledger.follows = None if follows is None else str(follows)
     if retracted := {one.value[0] for one in by_kind[DETAIL] if UNOBSERVED_EDIT in one.value[3:]}:
-        ledger._steps = [
+        ledger.steps = [
             one._replace(outcome=INDETERMINATE, return_ns=LARGEST) if one.key in retracted and one.kind != SAW else one
-            for one in ledger._steps
+            for one in ledger.steps
         ]
     _add_details(ledger.writes, [one for one in by_kind[DETAIL] if UNOBSERVED_EDIT not in one.value[3:]])
     proofs, reads = by_kind[PROOF], by_kind[READ]
@@ -214,7 +214,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
     if by_kind[RESOURCE]:
         from swarmproof.workloads.ledger.checking.resource_history import narrow  # it imports this module
 
-        ledger._resource = narrow(ledger, by_kind[RESOURCE])
+        ledger.resource = narrow(ledger, by_kind[RESOURCE])
 
 
 def _add_details(writes: Writes, details: list[Event]) -> None:
@@ -251,11 +251,11 @@ def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:
             continue
         total += len(values)
         if chunk.what == VALUES:
-            read._values.update(values)
+            read.field_values.update(values)
         elif set(map(type, values)) == {str}:
             read.counts.update(values)
         else:
             read.stored.update(values)
-    if set(map(type, read._values.values())) - {str}:
+    if set(map(type, read.field_values.values())) - {str}:
         raise TypeError("the values of a final read must be strings")
     return read if total == fields["total"] else None

@@ -72,14 +72,14 @@ class Ledger:
     ) -> None:
         self.name = name
         readers = {"read": read, "lookup": lookup, "entries": entries, "entry": entry, "listen": listen}
-        self._readers: dict[str, Any] = {argument: one for argument, one in readers.items() if one is not None}
+        self.readers: dict[str, Any] = {argument: one for argument, one in readers.items() if one is not None}
         self.read = next((one for one in (read, entries, listen) if one is not None), None)
         self.lookup, self.login = entry if lookup is None else lookup, login
-        self._has_values = entries is not None or entry is not None
+        self.has_values = entries is not None or entry is not None
         #: Whether a stale read is only noted.
         self._reads_may_be_stale = False
         #: For a `Resource`: what proves its reader, and is told of each read.
-        self._driver: Any = None
+        self.driver: Any = None
         self.host, self.user = host, user
         self.follows = follows
         self._module = sys._getframe(1).f_globals
@@ -94,7 +94,7 @@ class Ledger:
         LEDGERS[name] = self
         register(self)
         observe_from_test_start()
-        if self._has_values:
+        if self.has_values:
             follow_requests()
 
     def write(self, ref: object = None, *, value: object = _NO_VALUE) -> Write:
@@ -104,7 +104,7 @@ class Ledger:
         until it is changed; each key of a dict is a field of its own. Errors: TypeError, ValueError.
         """
         values = None if value is _NO_VALUE else self._values_of(value, "write(value=)")
-        return Write(self._writer_for("write", is_edit=values is not None), ref, _caller(), values)
+        return Write(self.writer_for("write", is_edit=values is not None), ref, _caller(), values)
 
     def change(self, ref: object, value: object) -> Write:
         """`with ledger.change(ref, value):` records all attempts in the block as one edit of that entry.
@@ -112,11 +112,11 @@ class Ledger:
         `ref` may be the entry's assigned id. A dict changes only its own fields. Errors: TypeError, ValueError.
         """
         values = self._values_of(value, "change()")
-        return Edit(self._writer_for("change", is_edit=True), ref, _caller(), values)
+        return Edit(self.writer_for("change", is_edit=True), ref, _caller(), values)
 
     def delete(self, ref: object) -> Write:
         """`with ledger.delete(ref):` records all attempts in the block as one deletion of that entry."""
-        return Edit(self._writer_for("delete", is_edit=True), ref, _caller(), None)
+        return Edit(self.writer_for("delete", is_edit=True), ref, _caller(), None)
 
     def saw(self, ref: object, value: object, *, since: float | None = None) -> None:
         """Record the value that a read returned for an entry; None if the entry was absent.
@@ -130,18 +130,18 @@ class Ledger:
         began_ns, request = read_began(self.name, key) if since is None else (int(since * 1e9), "")
         # A `listen` function runs in the master, which has no users' records.
         has_users = recorder.events is not None or self.follows is not None
-        if log := self._writer_for("saw", is_edit=True).log if has_users else LedgerFinalReader.log_of(self.name):
-            log._saw(key, values, time.monotonic_ns() - began_ns if began_ns else None, redact(request))
+        if log := self.writer_for("saw", is_edit=True).log if has_users else LedgerFinalReader.log_of(self.name):
+            log.saw(key, values, time.monotonic_ns() - began_ns if began_ns else None, redact(request))
 
     def _values_of(self, value: object, call: str) -> Values:
-        if not self._has_values:
+        if not self.has_values:
             raise TypeError(f"{self!r}: {call} needs a reader that returns values; pass entries= or entry=")
         try:
             return values_of(value)
         except (TypeError, ValueError) as error:
             raise type(error)(f"{self!r}: {error}") from None
 
-    def _writer_for(self, call: str, *, is_edit: bool) -> Writer:
+    def writer_for(self, call: str, *, is_edit: bool) -> Writer:
         if self.follows is not None:
             raise TypeError(f"{self!r} has no writes of its own; call {call}() on {self.follows!r}, which it follows")
         if self._writer is None or not self._writer.is_current:
@@ -150,7 +150,7 @@ class Ledger:
             )
             self._writer = Writer(self.name, statuses, self.within_s)
         if is_edit:
-            self._writer._declare_edits(reads_may_be_stale=self._reads_may_be_stale)
+            self._writer.declare_edits(reads_may_be_stale=self._reads_may_be_stale)
         return self._writer
 
     def __repr__(self) -> str:
@@ -163,14 +163,14 @@ class Ledger:
             raise ValueError(f"the name must have 1 to {MAX_NAME_LENGTH} printable characters")
         if self.name in LEDGERS and not is_rerun(LEDGERS[self.name]._module, self._module):
             raise ValueError("this name is already in use; declare each ledger once, at the top level of a module")
-        if not self._readers:
+        if not self.readers:
             raise TypeError("pass read=, which lists the refs that exist, or lookup=, which looks for one")
-        if len(self._readers) > 1:
-            first, second, *_ = self._readers
+        if len(self.readers) > 1:
+            first, second, *_ = self.readers
             raise TypeError(f"pass either {first}= or {second}=, not both")
-        for argument, function in self._readers.items():
+        for argument, function in self.readers.items():
             check_function(argument, function, "client", *(["key"] if self.read is None else []))
-        if "listen" in self._readers and self.within_s is None:
+        if "listen" in self.readers and self.within_s is None:
             raise ValueError('listen= needs the time in which a message must arrive, such as within="3s"')
         check_function("login", self.login, "client")
         if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(_SCHEMES)):

@@ -55,7 +55,7 @@ def checks_of_appends(history: Transactions, asked: Asked) -> list[Check]:
     history = replace(history, moments=replace(history.moments, start_ns=asked.start_ns))
     moments = history.moments
     own = isolation.check(
-        judge_transactions(history, timed=asked.timed), asked.level, is_required=asked._requires_overlap
+        judge_transactions(history, timed=asked.timed), asked.level, is_required=asked.requires_overlap
     )
     checks = [own]
     if history.final or asked.claims == NO_LOST_WRITES:

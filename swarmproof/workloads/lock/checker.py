@@ -204,7 +204,7 @@ class LockChecker(Checker):
             reason, evidence = in_all(events)
             return [replace(found, reason=reason or found.reason, evidence=evidence)]
         # Other tools record failures that say nothing about the lock, and cannot declare a lease.
-        return [found if asked._is_foreign else _with_refusals_and_overlaps(found, events, asked)]
+        return [found if asked.is_foreign else _with_refusals_and_overlaps(found, events, asked)]
 
     def normalize(self, events: Iterator[Event]) -> Iterable[Event]:
         return with_keys_unpacked(list(events), values_may_be_pairs=True)

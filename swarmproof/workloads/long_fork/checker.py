@@ -100,7 +100,7 @@ def _accesses(event: Event) -> list[tuple[str, bool]]:
 class LongForkChecker(Checker):
     def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
         own = judged_apart(events, partial(check, start_ns=asked.start_ns))
-        own = with_contention(own, events, _accesses, is_required=asked._requires_overlap) if asked.timed else own
+        own = with_contention(own, events, _accesses, is_required=asked.requires_overlap) if asked.timed else own
         return with_durability(own, partial(lost_registers.losses, start_ns=asked.start_ns), events, asked)
 
     def resembles(self, events: Sequence[Event]) -> bool:

@@ -25,7 +25,7 @@ class RegistersChecker(Checker):
         found = judge_registers(events, timed=asked.timed, initial=asked.initial, start_ns=asked.start_ns)
         search = partial(lost_registers.losses, initial=asked.initial, start_ns=asked.start_ns)
         return with_durability(
-            isolation.check(found, asked.level, is_required=asked._requires_overlap), search, events, asked
+            isolation.check(found, asked.level, is_required=asked.requires_overlap), search, events, asked
         )
 
     def resembles(self, events: Sequence[Event]) -> bool:

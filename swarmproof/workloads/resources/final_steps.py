@@ -45,9 +45,9 @@ class ResourceProofs(FinalReader):
         log = EventLog(phase.run.events_dir / f"{_PROCESS}.msgpack", _PROCESS)
         proving, TURNS.runner = RLock(), phase.environment.runner
         for name, declared in self.resources.items():
-            auditor = self.auditors[name] = declared.ledger._driver = Auditor(declared, phase, log, proving)
+            auditor = self.auditors[name] = declared.ledger.driver = Auditor(declared, phase, log, proving)
             mail().receivers[name] = auditor.receive
-            LedgerLog(log, name)._declare_edits(reads_may_be_stale=True)
+            LedgerLog(log, name).declare_edits(reads_may_be_stale=True)
             races = list(notes.RACE_KINDS) if declared.races else []
             notes.add_note(log, name, notes.PLAN, races=races, has_list=declared.listing is not None)
 

@@ -156,7 +156,7 @@ class Observer:
         """The notes last as long as the request, and fail if the server refuses it."""
         if (log := self._events) is None:
             return send()
-        self._ledger._writer_for("write", is_edit=True)
+        self._ledger.writer_for("write", is_edit=True)
         numbers = [
             notes.begin_note(log, self._ledger.name, notes.SKIP, path=path, what=what, why=why, removes=removes)
             for path, what in targets
@@ -178,7 +178,7 @@ class Observer:
             return
         if len(self._noted) < _MAX_OBJECTS:
             self._noted.add(mark)
-        self._ledger._writer_for("write", is_edit=True)
+        self._ledger.writer_for("write", is_edit=True)
         # Left open, because its end is not known.
         notes.begin_note(
             self._events,
@@ -196,9 +196,9 @@ class Observer:
         return {name: value for name, value in values.items() if value is not MISSING}
 
     def _block(self, kind: type[Write], call: Call, key: str, values: Mapping[str, Any] | None) -> Write:
-        writer = self._ledger._writer_for("write", is_edit=True)
+        writer = self._ledger.writer_for("write", is_edit=True)
         block = kind(writer, key, (kind, call.method), None if values is None else values_of(values or _NO_FIELD))
-        block._usual.blocks = WATCHED_BLOCKS  # its client is known
+        block.usual.blocks = WATCHED_BLOCKS  # its client is known
         return block
 
     def _user(self, call: Call) -> str:

@@ -149,7 +149,7 @@ class SetsChecker(SessionlessChecker):
 
     def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
         own = partial(check, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
-        return [check_totals(own, partial(losses, is_foreign=asked._is_foreign), with_keys(events), asked)]
+        return [check_totals(own, partial(losses, is_foreign=asked.is_foreign), with_keys(events), asked)]
 
     def resembles(self, events: Sequence[Event]) -> bool:
         read, added = values_read(events), [event.value for event in events if event.what == "add"]

@@ -237,8 +237,8 @@ def test_variables_stay_one_word_and_out_of_descriptions_and_variants(tmp_path, 
     (tmp_path / "locustfile.py").touch()
     base = BasePlan.open(str(tmp_path / "plan.toml"), Overrides())
     (spec,) = base.plan.faults()
-    assert spec._version.command == ["app", "--token", f"{SECRET} x"]
-    assert spec._version.migration == [["up", "--password", f"{SECRET} x"]]
+    assert spec.version.command == ["app", "--token", f"{SECRET} x"]
+    assert spec.version.migration == [["up", "--password", f"{SECRET} x"]]
     assert SECRET not in spec.describe() + json.dumps(base.variant("title", [spec], 5))
 
 

@@ -94,7 +94,7 @@ def tls_service(tmp_path: Path) -> Iterator[Sandbox]:
 
 def test_an_open_connection_gets_the_selected_answers_and_then_works_again(start: Start, tls_service: Sandbox) -> None:
     rig, large = start(tls_service.table.replace("://", "://shop:s3cret-Key-91@")), os.urandom(3_000_000)
-    rig.supervisor._service_watch.check_all({}, 0, 0)
+    rig.supervisor.service_watch.check_all({}, 0, 0)
     assert tls_service.log.read_text() == ""  # neither the start nor the health check has connected
     with requests.Session() as client:
         assert client.get(f"{rig.url}/charges", timeout=10).status_code == 200
@@ -124,8 +124,8 @@ def test_a_wrong_certificate_gets_no_request_and_is_reported(
     rig = start(tls_service.table.replace(*wrong))
     with pytest.raises(requests.ConnectionError):
         requests.get(rig.url, timeout=10)
-    rig.supervisor._service_watch.check_all({}, 0, 0)
-    (observation,) = rig.supervisor._service_watch.observations()
+    rig.supervisor.service_watch.check_all({}, 0, 0)
+    (observation,) = rig.supervisor.service_watch.observations()
     assert (observation.kind, observation.subject) == ("failed harness part", "payments")
     assert "certificate" in observation.text
     assert (tls_service.logged("path"), len(tls_service.logged("connection"))) == ([], 1)

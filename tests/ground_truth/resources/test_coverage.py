@@ -30,7 +30,7 @@ STEPS = {"read": (SAW, PRESENT), "404": (SAW, values_of(None)), "edit": (CHANGE,
     ],
 )
 def test_only_a_read_just_before_the_deletion_counts(story, unread, missing):
-    ledger, faults = LedgerHistory(_resource=ResourceFacts()), []
+    ledger, faults = LedgerHistory(resource=ResourceFacts()), []
     for place, word in enumerate(story.split(), 1):
         call_ns, return_ns = 10 * place, 10 * place + 5
         if word == "fault":
@@ -42,6 +42,6 @@ def test_only_a_read_just_before_the_deletion_counts(story, unread, missing):
             ledger.writes.return_ns.append(return_ns)
         else:
             kind, values = STEPS[word]
-            ledger._steps.append(Step(kind, "/a/1", values, call_ns, return_ns, ACKNOWLEDGED, ""))
+            ledger.steps.append(Step(kind, "/a/1", values, call_ns, return_ns, ACKNOWLEDGED, ""))
     found = blind_deletions(ledger, SimpleNamespace(faults=faults))
     assert (len(found.unread), len(found.missing)) == (unread, missing)

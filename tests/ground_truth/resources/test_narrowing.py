@@ -23,9 +23,9 @@ def edited_and_deleted(collection):
 def test_the_requests_of_an_object_that_is_left_out_were_still_inside_a_block(kind, method, outside):
     checked, other = edited_and_deleted("/notes"), edited_and_deleted("/old/notes")
     skip = {"note": notes.SKIP, "path": "/old/notes/1", "what": notes.OBJECT, "why": "a form"}
-    other._resource = narrow(other, Story().add("note", skip).events[-1:])
+    other.resource = narrow(other, Story().add("note", skip).events[-1:])
     names = [(f"{method} /notes/*", 1 + outside), (f"{method} /old/notes/*", 1)]
-    assert other._resource.released == {"/old/notes/1"}
+    assert other.resource.released == {"/old/notes/1"}
     assert untracked(kind, names, checked, [checked, other])[0] == outside
 
 
@@ -55,7 +55,7 @@ def test_the_object_at_a_deleted_path_is_identified_by_its_values(sent, unanswer
     ledger = ledgers_in(story.events)["orders"]
     proof = {"note": notes.PROOF, "fields": ["a", "b"], "operations": ["delete"], "reuses_ids": reuses_ids}
     facts = narrow(ledger, Story().add("note", proof).events[-1:])
-    evidence = next(iter(check_ledgers({"orders": ledger}, Asked(start_ns=0, _fault_windows=[])))).evidence
+    evidence = next(iter(check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[])))).evidence
     assert {kind: evidence[kind] for kind in KINDS if evidence[kind]} == (
         {"came_back": 1} if expected == "came back" else {}
     )

@@ -79,7 +79,7 @@ def test_a_follower_must_have_the_values_of_its_leader(index, expected):
         ("read", how),
     ]:
         story.events.append(made_event((1, what, value, 2 * END, 2 * END + 5, "ok", False, "index", None, False, None)))
-    checks = {one.name: one for one in check_ledgers(ledgers_in(story.events), Asked(start_ns=0, _fault_windows=[]))}
+    checks = {one.name: one for one in check_ledgers(ledgers_in(story.events), Asked(start_ns=0, fault_windows=[]))}
     evidence = checks["ledger index"].evidence
     kinds = ("lost", "lost_edits", "came_back", "wrong_contents")
     assert {kind: evidence[kind] for kind in kinds if evidence[kind]} == expected

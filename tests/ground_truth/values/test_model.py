@@ -55,7 +55,7 @@ class Story:
             self.add(what, [0, chunk])
         how = Reading(**{"has_values": True, "proved_fields": ["", "a", "b"]} | how)._asdict()
         self.add("read", how | {"number": 0, "total": 2 * len(table)})
-        check, *_ = check_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, _fault_windows=[]))
+        check, *_ = check_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, fault_windows=[]))
         return check
 
     def found(self, table, asked=None, **how):

@@ -19,5 +19,5 @@ def test_only_a_majority_is_noted(failures, notes):
         recorder.record("GET /", at_ns, at_ns, at_ns + 1000, FAILED if number < failures else OK)
     store.add(recorder.take())
     kill = SimpleNamespace(requested_ns=1004 * S, healed_ns=1006 * S, title="kill")
-    case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], _recovery_bound_s=5)
+    case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], recovery_bound_s=5)
     assert ["tolerate failures" in one.text for one in failed_requests(case)] == [True] * notes

@@ -54,7 +54,7 @@ def test_adds_that_can_hide_a_loss_prove_nothing(
 
 
 def test_the_history_of_another_tool_keeps_its_result() -> None:
-    check = checked("counter", [1, -1], 0, _is_foreign=True)
+    check = checked("counter", [1, -1], 0, is_foreign=True)
     assert (check.verdict, len(check.not_checked)) == (VALID, 1)
 
 

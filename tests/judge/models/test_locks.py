@@ -54,7 +54,7 @@ def judged(events: list[Event], **asked: Any) -> Check:
 )
 def test_a_refusal_needs_a_holder(events: list[Event], verdict: str) -> None:
     assert judged(events).verdict == verdict
-    assert judged(events, _is_foreign=True).verdict == VALID
+    assert judged(events, is_foreign=True).verdict == VALID
 
 
 @pytest.mark.parametrize(("lease_s", "verdict"), [(None, UNKNOWN), (math.inf, INVALID), (0.5, VALID)])

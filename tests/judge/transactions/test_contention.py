@@ -36,7 +36,7 @@ def test_a_claim_needs_transactions_that_overlapped(workload: str, call: int, fi
 def test_without_a_claim_isolation_is_not_checked(workload: str) -> None:
     write, read = PAIRS[workload]
     events = [Event(1, *write, 0, 10, "ok"), Event(2, *read, 10, 20, "ok")]
-    check = checker_of(workload).check_events(events, Asked(_is_stated=False))[0]
+    check = checker_of(workload).check_events(events, Asked(is_stated=False))[0]
     assert (check.verdict, len(check.not_checked)) == (VALID, 1)
     assert not check.evidence.get("strongest_standing")
 

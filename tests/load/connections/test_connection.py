@@ -161,7 +161,7 @@ def test_large_messages_pass_through_a_slow_server_with_bounded_memory() -> None
         client = Client(port)
         callers = [gevent.spawn(client.ask, payload) for _ in range(16)]
         gevent.sleep(0.1)
-        assert len(client.connection._unsent) <= MAX_UNSENT_BYTES + len(payload) + 100
+        assert len(client.connection.unsent) <= MAX_UNSENT_BYTES + len(payload) + 100
         gevent.joinall(callers, timeout=3 * DEADLINE_S, raise_error=True)
         assert all(caller.value.payload == payload for caller in callers)
         client.connection.close()

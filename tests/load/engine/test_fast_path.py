@@ -59,7 +59,7 @@ class Served(Talk):
         self._server.setblocking(True)
         self._server.sendall(data)
         self._server.setblocking(False)
-        self.await_(lambda: not self.connection.is_open or not bytes_to_read(self.connection._sock))
+        self.await_(lambda: not self.connection.is_open or not bytes_to_read(self.connection.sock))
         gevent.sleep(0)
 
     def enter_fast_path(self) -> bytes:
@@ -157,7 +157,7 @@ def test_more_than_was_due_is_a_good_reply_and_a_stray_one(served: Served) -> No
 
 @both_depths
 def test_silence_is_a_timeout_of_every_place(served: Served) -> None:
-    served.connection._timeout_ns = 50_000_000
+    served.connection.timeout_ns = 50_000_000
     served.enter_fast_path()
     served.await_(lambda: len(served.failures) == served.connection._depth)
     assert set(served.failures) == {MISSING_TEXT}
@@ -193,7 +193,7 @@ def test_ends_leave_nothing_in_the_columns(served: Served, end: str, text: str) 
 def test_a_reply_and_the_end_that_come_together_are_both_seen(served: Served) -> None:
     requests = served.enter_fast_path()
     good = served.successes
-    served.connection._timeout_ns = 10**12  # a timeout would look at the socket again
+    served.connection.timeout_ns = 10**12  # a timeout would look at the socket again
     served._server.setblocking(True)
     served._server.sendall(requests)
     served._server.shutdown(socket.SHUT_WR)  # it goes on reading: no error tells
@@ -219,11 +219,11 @@ def test_a_reset_is_told_as_one() -> None:
 @pytest.mark.parametrize("served", [(1, 50_000)], indirect=True)
 def test_what_the_socket_does_not_take_is_sent_when_it_does(served: Served) -> None:
     served.enter_fast_path()
-    served.connection._sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4_096)
+    served.connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4_096)
     requests = bytes(served.connection._columns.due[served.connection.descriptor])
     for _ in range(3):
         served.answer(requests)  # in one piece: what comes next is made by the fast path, and only part of it is taken
-        assert served.connection._unsent
+        assert served.connection.unsent
         requests = served.requests()
     served.await_(lambda: served.successes == 5)
     assert served.failures == served.strays == []

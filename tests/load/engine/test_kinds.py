@@ -117,7 +117,7 @@ class Conversation:
     def __init__(self, user: Any, sock: Any, peer: Any) -> None:
         self.user = user
         self.connection = user.engine_connection
-        self._sock = sock
+        self.sock = sock
         self._peer = peer
         self._replies: list[bytes] = []
         self.answered = 0
@@ -154,7 +154,7 @@ class Conversation:
 
     def _receive(self) -> bytes:
         """What the user sent. At the end of the stream there is nothing to wait for, and no timeout would come."""
-        data: bytes = self._sock.recv(65_536)
+        data: bytes = self.sock.recv(65_536)
         assert data, "the user has closed its connection"
         return data
 
@@ -169,8 +169,8 @@ class Conversation:
 
     def _send(self, data: bytes) -> None:
         if data:
-            self._sock.sendall(data)
-            while self.connection.is_open and bytes_to_read(self.connection._sock):
+            self.sock.sendall(data)
+            while self.connection.is_open and bytes_to_read(self.connection.sock):
                 gevent.sleep(0.0005)
 
 

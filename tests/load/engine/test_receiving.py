@@ -70,7 +70,7 @@ class Talk:
     ) -> None:
         options = Namespace(codec="binary", timeout=5.0, connect_deadline=1.0)
         environment = Environment(parsed_options=options)
-        user = Namespace(environment=environment, context=dict, wait_time=None, _payload_bytes=payload_bytes)
+        user = Namespace(environment=environment, context=dict, wait_time=None, chosen_payload_bytes=payload_bytes)
         client = EnvelopeClient(user, Endpoint("127.0.0.1", 1))
         self.failures: list[str] = []
         self.strays: list[str] = []
@@ -78,7 +78,7 @@ class Talk:
         client.recording.tally = self._tally  # type: ignore[method-assign]
         client.recording.failed = self._failed  # type: ignore[method-assign]
         client.recording.cancelled = self._cancelled  # type: ignore[method-assign]
-        client.connection._on_stray = self._stray
+        client.connection.on_stray = self._stray
         self._tallied = Tally(None, "envelope echo", "envelope", "echo", payload_bytes)
         self.engine: Any = FakeEngine() if engine is None else engine
         self.connection = EnvelopeEngineConnection(self.engine, client, depth, turns or AtOnce())

@@ -165,7 +165,7 @@ def test_a_loop_that_does_not_count_its_rounds_is_served_all_the_same(
         def __getattr__(self, name: str) -> Any:
             return getattr(gevent.get_hub().loop, name)
 
-    engine._loop = Uncounted()
+    engine.event_loop = Uncounted()
     connections = _serve(engine, descriptors)
     for fd in descriptors:
         os.eventfd_write(fd, 1)
@@ -214,7 +214,7 @@ def test_a_deep_pipeline_that_is_lost_is_failed_in_parts(deep: Talk) -> None:
 def test_a_deep_pipeline_that_times_out_is_failed_in_parts(deep: Talk) -> None:
     deep.engine.holds = True
     deep.connection.finish()
-    deep.connection._timeout_ns = 0
+    deep.connection.timeout_ns = 0
     deep.connection.sweep(time.monotonic_ns())
     counts = [len(deep.failures)]
     while deep.engine.held:

@@ -45,7 +45,9 @@ class Peer(Served):
 
     def __init__(self, client_class: Any, connection_class: Any, methods: Any = (), **options: Any) -> None:
         environment = Environment(parsed_options=Namespace(timeout=60.0, f00d_timeout=60.0, attempts=1, **options))
-        user = Namespace(environment=environment, context=dict, wait_time=None, _payload_bytes=64, device_id="lamp")
+        user = Namespace(
+            environment=environment, context=dict, wait_time=None, chosen_payload_bytes=64, device_id="lamp"
+        )
         user.engine_mix = dict.fromkeys(methods, 1)
         client = client_class(user, Endpoint("127.0.0.1", 1, max_message_bytes=MAX_MESSAGE_BYTES))
         self.failures, self.strays, self.cancelled = [], [], 0
@@ -53,7 +55,7 @@ class Peer(Served):
         self._tallied = Tally(None, "", "", "", 0)
         recording = client.recording
         recording.tally, recording.failed, recording.cancelled = self._tally, self._failed, self._cancelled
-        client.connection._on_stray = self._stray
+        client.connection.on_stray = self._stray
         client.connection = self.connection = connection_class(Engine(), client, DEPTH, AtOnce())
         session = client._session()
         self.handshake(session)

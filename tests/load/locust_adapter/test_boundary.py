@@ -30,8 +30,7 @@ METHODS = {
 }
 HANDED_TO_US = re.compile("environment|runner|master|worker|stats|event|hook|web_ui")
 #: Attributes of other classes whose names Locust also uses.
-NAMESAKES = {"self.client._open", "self._response", "client.connection._sock", "rpc.connection._sock"}
-NAMESAKES |= {"self._connection._sock", "connection._start", "_MultiCallable._start", "process._env"}
+NAMESAKES = {"self._response", "client.connection._sock", "_MultiCallable._start"}
 
 
 def accesses(tree: ast.AST) -> Iterator[tuple[str, str, bool]]:

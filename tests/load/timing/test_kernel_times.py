@@ -207,7 +207,7 @@ def test_scripted_users_with_a_pace_ask_the_kernel_and_those_without_do_not() ->
     ):
         thinking = type("Thinking", (EnvelopeUser,), {"abstract": True, "wait_time": constant(think_s)})
         with in_process(thinking, "tcp://127.0.0.1:1", receive_times=receive_times) as (user, _):
-            assert user.client.connection._kernel_times is wanted
+            assert user.client.connection.kernel_times is wanted
 
 
 # -- while a request is about to be due ------------------------------------------------------------------------------

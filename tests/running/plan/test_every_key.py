@@ -187,13 +187,13 @@ def nothing_starts(tmp_path, monkeypatch):
 
 def acted_on(request) -> list[Any]:
     """The schedule, the targets' arguments, Locust's job, what the judge reads, and the session's settings."""
-    resolved, plan = request._resolved, request.plan
+    resolved, plan = request.resolved, request.plan
     facts = facts_at_start("plan", plan, "", resolved.schedule, [])
     for copied in ("plan", "start_ns", "start_time"):
         del facts[copied]
     load = describe_load(request, resolved.scenario, [])
     fleet = LocustFleet(RunDirectory(Path("run")), load, Mock(), print)
-    job = [(one.command, one._env) for one in fleet.processes]
+    job = [(one.command, one.env) for one in fleet.processes]
     targets = [arguments_of(table) for table in resolved.tables]
     pods = plan.load.kubernetes  # tests/running/launcher/test_pod_manifest.py has its keys
     session = replace(request, plan=None, text="")

@@ -57,7 +57,7 @@ def without_variables(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_programs_braces_are_passed_on(text: str, warns: bool) -> None:
     checked = plan(f"env = {{ FORMAT = {json.dumps(text)} }}", ["serve", "{port}", text])
     assert arguments(checked)[2] == expand(checked.target[1].env["FORMAT"], TARGETS) == text
-    assert {warning.partition(":")[0] for warning in checked._warnings} == (
+    assert {warning.partition(":")[0] for warning in checked.warnings} == (
         {"p, line 9", "p, line 10"} if warns else set()
     )
     assert not any(Graph(checked.target).dependencies.values())
@@ -100,7 +100,7 @@ def test_a_variable_of_the_targets_env_is_left_to_its_program(monkeypatch: pytes
     monkeypatch.setenv("X", "outer")
     replaced = plan(*parts)
     assert (arguments(left)[2], arguments(replaced)[2]) == ("http://{env.X}", "http://outer")
-    assert len(left._warnings) == len(replaced._warnings) == 1
+    assert len(left.warnings) == len(replaced.warnings) == 1
 
 
 def test_a_faults_shell_gets_literal_braces() -> None:
@@ -108,7 +108,7 @@ def test_a_faults_shell_gets_literal_braces() -> None:
     checked = plan(f'[[fault]]\nkind = "command"\nat = 1\ncommand = {json.dumps(command)}')
     printed = subprocess.check_output(["sh", "-c", checked.fault[0].command], text=True)
     assert printed.split() == ["{{.Id}}", "{request.url}", "{data}", "{env.X}", "{env.PORT}"]
-    assert len(checked._warnings) == 3
+    assert len(checked.warnings) == 3
 
 
 @pytest.mark.parametrize(
@@ -132,8 +132,8 @@ def test_data_is_the_folder_unless_the_script_defines_it(script: str, printed: s
 def test_javascript_keeps_its_data_and_a_log_format_gets_a_warning() -> None:
     script = "const {data} = await get(); save('{data}/db', data)"
     assert arguments(plan(command=["node", "-e", script]))[2] == "const {data} = await get(); save('/d/db', data)"
-    assert len(plan('env = { FORMAT = "{time} {data}" }')._warnings) == 1
-    assert not plan(command="serve --dir={data}/db {port}")._warnings
+    assert len(plan('env = { FORMAT = "{time} {data}" }').warnings) == 1
+    assert not plan(command="serve --dir={data}/db {port}").warnings
 
 
 SERVER = """

@@ -219,7 +219,7 @@ def test_faults_and_options_that_cannot_hold_are_refused(tmp_path: Path) -> None
     plan = plan_with(tmp_path)
     for text in ("term web restart 3s", "evict web for 3s", "term web signal=HUP", "power web", "cpu-limit web cpus=1"):
         with pytest.raises(FaultMistake):
-            plan._services.aims.check(FaultTable.from_spec(parse_fault(f"{text} @1s")))
+            plan.services.aims.check(FaultTable.from_spec(parse_fault(f"{text} @1s")))
     tried = {one.spec.what for one in candidates_of(plan, set(), all_faults=False) if not one.excluded}
     assert "term web1" in tried
     assert not tried & {"term all of web", "evict web1"}

@@ -58,7 +58,7 @@ def ports(tmp_path):
         def make(kind=TCP, protocol=None, is_served=True):
             made = Ports(held, tmp_path, kind)
             protocol = protocol or ("tcp" if kind == TCP else "udp")
-            made.guard._redirects.append(Redirect(protocol, "", made.port, made.to if is_served else 0))
+            made.guard.redirects.append(Redirect(protocol, "", made.port, made.to if is_served else 0))
             return made
 
         yield make
@@ -106,7 +106,7 @@ def test_a_port_without_a_container_is_closed(ports):
 def test_other_traffic_is_left_alone(ports, why):
     made = ports(protocol="udp" if why == "protocol" else "tcp")
     if why == "port":
-        made.guard._redirects[0] = made.guard._redirects[0]._replace(port=1)
+        made.guard.redirects[0] = made.guard.redirects[0]._replace(port=1)
     within = made.guard.without_redirects if why == "exempt" else nullcontext
     assert made.python("socket.create_connection(('127.0.0.1', port), 5)", within=within).wait(30) == 0
     assert made.reached() == ["real"]
@@ -114,7 +114,7 @@ def test_other_traffic_is_left_alone(ports, why):
 
 def test_the_address_chooses_among_redirects_of_one_port(ports):
     made = ports(is_served=False)
-    made.guard._redirects += [Redirect("tcp", "127.0.0.2", made.port, 0), Redirect("tcp", "::1", made.port, made.to)]
+    made.guard.redirects += [Redirect("tcp", "127.0.0.2", made.port, 0), Redirect("tcp", "::1", made.port, made.to)]
     assert made.python("sys.exit(socket.socket().connect_ex(('127.0.0.2', port)))").wait(30) == errno.ECONNREFUSED
     assert made.python("socket.create_connection(('::1', port), 5)").wait(30) == 0
     assert made.reached() == ["run"]
@@ -125,7 +125,7 @@ def test_a_process_without_privileges_is_redirected(ports):
     script = f"""
 from swarmproof.targets.runtime.guard import Guard
 with Guard() as guard:
-    guard._redirects.append({tuple(made.guard._redirects[0])!r})
+    guard.redirects.append({tuple(made.guard.redirects[0])!r})
     raise SystemExit(guard.spawn(["bash", "-c", "echo > /dev/tcp/127.0.0.1/{made.port}"], output=2).wait(30))
 """
     drop = [] if os.geteuid() else ["setpriv", "--bounding-set=-all", "--inh-caps=-all"]

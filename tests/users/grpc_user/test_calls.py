@@ -266,7 +266,7 @@ def test_a_deadline_has_one_text_and_an_earlier_status_keeps_its_own(server, sam
             list(flowing)
         with raising(StatusCode.DEADLINE_EXCEEDED):
             stub.Echo(sample.Wish(code=4), timeout=60)
-    own = flowing._rpc.failure.text
+    own = flowing.rpc.failure.text
     assert own.startswith("DEADLINE_EXCEEDED")
     assert {text: count for (name, text), count in told.bad.items() if name == ECHO} == {
         own: 20,

@@ -36,8 +36,8 @@ TEXTS = st.recursive(
 
 def response(body: bytes, fields: str = "Content-Type: application/json\r\n") -> Response:
     made = Response()
-    made._head = head_of(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n{fields}\r\n".encode("latin-1"))
-    made._data = body
+    made.parsed_head = head_of(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n{fields}\r\n".encode("latin-1"))
+    made.received_data = body
     return made
 
 

@@ -52,7 +52,7 @@ def test_methods_named_connect_and_listen_are_requests(server, run):
 )
 def test_findings_on_a_connection_without_the_login_are_unknown(server, run, user_class, bad_connections, expected):
     writes, edits = (Writer(name, STATUSES, None) for name in ("writes", "edits"))
-    edits._declare_edits(reads_may_be_stale=False)
+    edits.declare_edits(reads_may_be_stale=False)
     kept, values = [], {}
     with in_process(user_class, server.url) as (user, _):
         client = user.client

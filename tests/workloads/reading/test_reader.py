@@ -27,8 +27,8 @@ REFS = [write.ref for write in WRITES]
 
 
 def reader_with(url=None, **given):
-    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows", "_driver")) | given
-    fields |= {"_readers": {name: given[name] for name in given.keys() & {"read", "lookup"}}, "_has_values": False}
+    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows", "driver")) | given
+    fields |= {"readers": {name: given[name] for name in given.keys() & {"read", "lookup"}}, "has_values": False}
     fields |= {"user": None, "acknowledged_codes": set(), "refused_codes": set()}
     return Reader(
         SimpleNamespace(name="orders", **fields),

@@ -73,7 +73,7 @@ class ResponseReader(Exchange):
     def on_sent(self) -> None:
         """A server that makes progress is not silent."""
         if self.deadline_ns:
-            self.deadline_ns = self.connection.heard_ns + self.connection._timeout_ns
+            self.deadline_ns = self.connection.heard_ns + self.connection.timeout_ns
 
     def on_end(self, trailers: list[Field] | None) -> None:
         answer = self._answer

@@ -47,7 +47,7 @@ class HttpConnection(Connection):
     def __init__(self, endpoint: Endpoint, terms: Terms, on_stray: OnStray | None) -> None:
         super().__init__(
             endpoint,
-            self._new_reader,
+            self.new_reader,
             timeout_s=terms.network_timeout_s,
             on_stray=on_stray,
             kernel_times=terms.kernel_times,
@@ -60,7 +60,7 @@ class HttpConnection(Connection):
         self.was_closed_idle = False
         self._departures = departures_of_this_thread() if terms.hurries else None
 
-    def _new_reader(self) -> Session:
+    def new_reader(self) -> Session:
         return HttpReader(self.terms.most_body_bytes)
 
     @property
@@ -72,7 +72,7 @@ class HttpConnection(Connection):
 
     def _dial(self, timeout_s: float) -> None:
         sock, tls = connect(self.endpoint, self.terms, timeout_s)
-        self._start(sock, tls, self._new_reader())
+        self._start(sock, tls, self.new_reader())
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
@@ -97,7 +97,7 @@ class HttpConnection(Connection):
         self._pending[request_id] = call
         call.call_ns = monotonic_ns()  # until it is sent
         if not self._timer_runs:
-            self._start_timer(self._timeout_ns)
+            self._start_timer(self.timeout_ns)
         if not departures.is_due:
             departures.soon()
         departures.waiting.append((self, data, call))
@@ -106,7 +106,7 @@ class HttpConnection(Connection):
             if woken:
                 woken.popleft().switch()
             else:
-                self._wait()
+                self.wait()
         except BaseException:
             call.greenlet = None
             call.return_ns = monotonic_ns()
@@ -132,8 +132,8 @@ class HttpConnection(Connection):
         reader = self.session
         try:
             data = recv(RECV_BYTES)
-            if self._tls is not None and data:
-                data = self._tls.receive(data) if reader.large_body is None else self._decrypt_body(data)
+            if self.tls_filter is not None and data:
+                data = self.tls_filter.receive(data) if reader.large_body is None else self._decrypt_body(data)
                 if not data:
                     return
         except BlockingIOError:
@@ -177,7 +177,7 @@ class HttpConnection(Connection):
 
         It reads on while there is more: bodies that are filled in turns do not stay in the processor's cache.
         """
-        tls, body = self._tls, self.session.large_body
+        tls, body = self.tls_filter, self.session.large_body
         assert tls is not None
         assert body is not None
         reads = 1
@@ -232,7 +232,7 @@ class HttpConnection(Connection):
         # Whoever sends a large body slowly is not silent.
         self._timer_runs = False
         if self._pending and not self.session.is_between:
-            wait_ns = self._heard_ns + self._timeout_ns - monotonic_ns()
+            wait_ns = self._heard_ns + self.timeout_ns - monotonic_ns()
             if wait_ns > 0:
                 self._start_timer(wait_ns)
                 return
@@ -263,7 +263,7 @@ class HttpConnection(Connection):
     def lose(self, failure: RequestFailure) -> None:
         """It takes no more requests. What the server said before it closed is still to be read, and then its end is."""
         self._stop_writing()
-        self._unsent.clear()
+        self.unsent.clear()
 
     def _break_malformed(self, error: RemoteProtocolError) -> None:
         failure = Malformed(self.session.malformed_kind, error.reason, str(error), self.session.latest)
@@ -276,7 +276,7 @@ class HttpConnection(Connection):
         if self.is_open and self._pending:
             idle_ns = next(iter(self._pending.values())).call_ns - self._answered_call_ns
             self.was_closed_idle = self._is_leaving or was_closed_while_idle(
-                self._sock, idle_ns, is_reset=isinstance(sys.exception(), OSError)
+                self.sock, idle_ns, is_reset=isinstance(sys.exception(), OSError)
             )
         stream = self.session.stream if self.is_open else None
         super()._break(failure, oldest)

@@ -71,7 +71,7 @@ class Lanes:
             text = f"requests to {endpoint.address} used HTTP/1.1, because {why}"
             recorder.evidence.observe(OTHER_PROTOCOL, endpoint.address, text)
             connection = HttpConnection(endpoint, self._terms, self._on_stray)
-            connection._start(sock, tls, connection._new_reader())
+            connection.start_on(sock, tls, connection.new_reader())
             self._adopt(connection)
         raise _OnlyHttp1("the server no longer offers HTTP/2")
 
@@ -112,8 +112,8 @@ class Lane:
         return "" if self._connection is None else str(self._connection.label)
 
     @property
-    def _sock(self) -> Any:
-        return self._connection._sock
+    def sock(self) -> Any:
+        return self._connection.sock
 
     def open(self, _: float, timeout_s: float) -> None:
         """Raises ConnectFailed, or NotTaken if the caller should take an HTTP/1.1 connection instead."""
@@ -135,7 +135,7 @@ class Lane:
             while True:
                 connection: Http2Connection = self._connection
                 reader = self.session = ResponseReader(request_id, self.terms.most_body_bytes, is_head, streams)
-                connection.begin(reader, block, body, connection._timeout_ns)
+                connection.begin(reader, block, body, connection.timeout_ns)
                 if closes:
                     connection.protocol.retire()
                 try:

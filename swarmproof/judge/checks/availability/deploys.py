@@ -104,7 +104,7 @@ def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[s
     active = [one for one in others if one.healed_ns is None or one.healed_ns > last.start * NS_PER_S]
     latest_s = min([last.start, *(one.requested_ns // NS_PER_S - 1 for one in active)])
     down = []
-    for one in case._incidents:
+    for one in case.incidents:
         if one.is_doubtful or one.begin_s > latest_s or one.end_s < end_s:
             continue
         # One incident may join the outages of the rollout and the rollback, although requests succeeded between them.
@@ -123,7 +123,7 @@ def _traffic_of_new(case: Case, fault: FaultRecord, deploy: Deploy, end_ns: int)
     members = {name: one for name, one in reach.members.items() if one.target == deploy.service}
     commands = CommandPeriods(case.faults, reach.traffic.to_ns)
     # A worker is sent nothing. The traffic of commands shows a server too.
-    flows = case._traffic.flows if case._traffic else []
+    flows = case.traffic.flows if case.traffic else []
     is_server = any(flow.sent and reach.member_at(flow.address) in members for flow in flows)
     best, is_certain = Reached.NO, reach.traffic.overflow_ns < fault.requested_ns and is_server
     for run in (one for one in deploy.instances if one.is_new and one.name in fault.chosen.split(", ")):

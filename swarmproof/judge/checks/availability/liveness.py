@@ -67,7 +67,7 @@ def check(case: Case) -> Check:
 def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     """Check that every request name, and the users' writes, recovered from each fault."""
     accounting = Accounting(case)
-    bound_s = case._recovery_bound_s
+    bound_s = case.recovery_bound_s
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
@@ -86,7 +86,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     end_s = latency.span().end_s
     since_s = int(impacts[-1].healed_s) if impacts[-1].healed_s < end_s else impacts[-1].first
     untimed = [
-        name for name in names[State.WORKS] if latency._untimed(name, since_s) and not latency._responses(name, since_s)
+        name for name in names[State.WORKS] if latency.untimed(name, since_s) and not latency.responses(name, since_s)
     ]
     names[State.WORKS] = [
         name for name in names[State.WORKS] if name not in untimed and _shows_recovery(latency, name, since_s)

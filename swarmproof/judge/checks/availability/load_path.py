@@ -26,7 +26,7 @@ def hit_members(case: Case) -> set[str]:
 
 def reach_of(case: Case) -> Reach | None:
     """From the socket tables of this machine; None if they were not recorded."""
-    traffic, period = case._traffic, period_of(case)
+    traffic, period = case.traffic, period_of(case)
     if traffic is None or period is None or case.latency is None:
         return None
     commands = CommandPeriods(case.faults, traffic.to_ns)

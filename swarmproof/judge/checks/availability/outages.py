@@ -68,7 +68,7 @@ def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = Fals
 
 def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observation]:
     """Yield the observation of each unplanned outage."""
-    bound_s = case._recovery_bound_s
+    bound_s = case.recovery_bound_s
     for one in incidents:
         why = f" while {one.reason}" if one.reason else ""
         if one.is_doubtful and one.declined:
@@ -96,7 +96,7 @@ def _script_cause(case: "Case", incident: Incident) -> ScriptCause | None:
     if case.latency is None or incident.has_ended:
         return None
     reconnects = Reconnects(case.latency, incident.name, int(incident.end_s) + 1)
-    return reconnects.cause(incident.begin_s, incident.begin_s, incident.begin_s + case._recovery_bound_s)
+    return reconnects.cause(incident.begin_s, incident.begin_s, incident.begin_s + case.recovery_bound_s)
 
 
 def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
@@ -183,7 +183,7 @@ def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
     """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield Doubt(period_s, describe_unconfirmed(period_s))
-    for one in beside_faults(case._incidents, case.impacts, case.facts):
+    for one in beside_faults(case.incidents, case.impacts, case.facts):
         if one.is_suspicion and one.symptom == FAILED and not one.has_ended:
             if one.name not in settled:
                 yield Doubt(math.inf, f"{one.name} failed, and no later request shows a recovery")

@@ -64,7 +64,7 @@ def _decides(observation: Observation) -> bool:
 
 def _unreplaced_children(case: Case) -> Iterator[Observation]:
     """Nothing heals `kill-child` but the service itself, so its deadline counts from the kill."""
-    within_s = case._recovery_bound_s
+    within_s = case.recovery_bound_s
     for fault in case.faults:
         name, killed_ns, late_s = fault.chosen, fault.requested_ns, fault.figures.get("replaced_s")
         if (waited_s := fault.figures.get("unreplaced_s")) is not None:
@@ -104,7 +104,7 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
     if observation.kind in _WITHOUT_DEADLINE:
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
-    within_s, windows = case._recovery_bound_s, accounting.windows
+    within_s, windows = case.recovery_bound_s, accounting.windows
     # What was broken before a fault is not that fault's doing.
     missed = [title for begin, end, title in windows if begin <= from_ns <= end < to_ns]
     if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:

@@ -16,7 +16,7 @@ from swarmproof.records.run.observations import Observation
 
 def unanswered(case: Case, latency: LatencyStore) -> Iterator[Observation]:
     """Report requests that had waited for seconds when a ramp-down or the end of the load stopped their users."""
-    waits = [one for one in latency._abandoned(latency.span().end_s) if one.waited_s >= RELAPSE_S]
+    waits = [one for one in latency.abandoned(latency.span().end_s) if one.waited_s >= RELAPSE_S]
     for is_final in (False, True):
         if alike := [one for one in waits if one.is_final == is_final]:
             yield _longest_wait(case, latency, alike)
@@ -30,7 +30,7 @@ def _longest_wait(case: Case, latency: LatencyStore, waits: list[Abandoned]) -> 
     what = "an unfinished body" if (UNFINISHED_BODY, name) in latency.evidence.observed else "no response"
     when = "the load ended" if longest.is_final else "users were stopped during the load"
     text = f"{name}{others} had {what} when {when}, after up to {longest.waited_s:.1f} s"
-    bound_s = case._recovery_bound_s
+    bound_s = case.recovery_bound_s
     since_s = max((one.end_s for one in waits if one.waited_s > bound_s), default=math.inf) - bound_s
     is_flowing = max(latency.evidence.streams.flowing_seconds(), default=0) >= since_s
     is_total = since_s < math.inf and not latency.outcomes(None, int(since_s))[0] and not is_flowing

@@ -35,13 +35,13 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
         claim_for(workload, case.stated),
         start_ns=case.start_ns,
         outdated=case.read_back.outdated,
-        _is_stated=bool(case.stated),
-        _why_outdated=case.read_back.late_leaders,
+        is_stated=bool(case.stated),
+        why_outdated=case.read_back.late_leaders,
         without_setup_ns=case.without_setup_ns,
     )
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
-    asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, _fault_windows=windows)
-    asked = replace(asked, _injected=InjectedStatus.all_of(case.faults), _split_folders=case._split_folders)
+    asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, fault_windows=windows)
+    asked = replace(asked, injected=InjectedStatus.all_of(case.faults), split_folders=case.split_folders)
     try:
         with SPECS.blaming(workload):
             found = checker.check_run(case.events, asked)

@@ -333,16 +333,16 @@ def stored_limits(table: Mapping[str, str]) -> list[Limit | ThresholdError]:
 
 def untimed_names(store: LatencyStore) -> list[str]:
     """Return the names that have successes without a response time, such as received messages or tokens."""
-    return [name for name in store.operations() if store._untimed(name)]
+    return [name for name in store.operations() if store.untimed(name)]
 
 
 def times_in(store: LatencyStore, name: str | None, stretches: Sequence[Stretch]) -> Histogram:
-    return merge([store._timed(name, start, end) for start, end in stretches])
+    return merge([store.timed(name, start, end) for start, end in stretches])
 
 
 def left_out_of_ratios(store: LatencyStore, name: str | None, stretches: Sequence[Stretch]) -> int:
     """Count the untimed successes that would lower a ratio. A name that is never timed has no other requests."""
-    return sum(store._untimed(name, start, end) for start, end in stretches) if store._timed(name).total else 0
+    return sum(store.untimed(name, start, end) for start, end in stretches) if store.timed(name).total else 0
 
 
 def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None = None) -> float | None:

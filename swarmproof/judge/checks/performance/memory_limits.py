@@ -66,11 +66,11 @@ def evaluate_memory(case: "Case", limit: Limit) -> MemoryResult:
 def _read_samples(case: "Case", instances: list[_Instance]) -> str:
     """Add the samples of the load to the instances. Returns why they cannot be trusted, or ""."""
     start_ns, end_ns = case.start_ns, case.info.load.end_ns
-    if case._run is None or not end_ns:
+    if case.run is None or not end_ns:
         return "the end of the load was not recorded"
     if damage := case.damage.get(RESOURCES_JSONL):
         return damage
-    reader = ResourceReader(case._run, start_ns)
+    reader = ResourceReader(case.run, start_ns)
     try:
         for sample in reader.new_samples():
             for instance in instances if sample.is_within(start_ns, end_ns) else ():

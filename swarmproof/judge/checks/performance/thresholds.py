@@ -240,7 +240,7 @@ def _left_out(case: "Case", limit: Limit) -> str:
     if limit.metric in RATIOS:
         count = left_out_of_ratios(store, name, stretches)
     else:
-        count = sum(store._untimed(name, start, end) for start, end in stretches)
+        count = sum(store.untimed(name, start, end) for start, end in stretches)
     return f" (leaving out {plural(count, 'event')} without a response time)" if count else ""
 
 

@@ -15,7 +15,7 @@ _LEAST_PERIOD_S: Final = 2
 
 def unverified_events(store: LatencyStore) -> str:
     """Return a line for `not_checked` if nearly all successes are untimed; otherwise ""."""
-    untimed, successes = store._untimed(), store.outcomes()[OK]
+    untimed, successes = store.untimed(), store.outcomes()[OK]
     if not untimed or untimed < _NEARLY_ALL * successes:
         return ""
     return (
@@ -26,13 +26,13 @@ def unverified_events(store: LatencyStore) -> str:
 
 def longest_unconfirmed_s(store: LatencyStore) -> int:
     """Return the longest period in which untimed events succeeded and no timed request did; 0 if it is too short."""
-    if not store._untimed():
+    if not store.untimed():
         return 0
     longest_s, since_s = 0, None
     for at_s, longest_us, outcomes in list(store.counts_by_second()):
         if outcomes[OK] <= 0:
             continue
-        if longest_us and (not any(outcomes[1:]) or store._responses(None, at_s, at_s + 1)):
+        if longest_us and (not any(outcomes[1:]) or store.responses(None, at_s, at_s + 1)):
             since_s = None
         else:
             since_s = at_s if since_s is None else since_s

@@ -44,7 +44,7 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
         return f"{_CERTAIN}: every possible value passes"
     if limit.metric in RATIOS:
         name = find_operation(store.operations(), limit.operation) if limit.operation else None
-        if not info and limit.is_upper and store._untimed(name) and not store._timed(name).total:
+        if not info and limit.is_upper and store.untimed(name) and not store.timed(name).total:
             return "counts only events without a response time, which do not show that the server answered"
         is_bare_one = allows_any_share(limit) and limit.unit is None
         return "is missed only by a share of 100%; for one per cent write 1%" if is_bare_one else ""
@@ -79,12 +79,12 @@ def _beyond_the_run(limit: Limit, whole: LatencyStore) -> str:
 
 
 def _why_weak_rate(limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
-    if not store._untimed() or not store._timed().total:
+    if not store.untimed() or not store.timed().total:
         return ""
     load = store.span()
     windows = [stretches] if limit.window_s is None else [[one] for one in sliding_windows(stretches, limit, load)]
     rates = [
-        sum(sum(store.outcomes(None, *one)[:3]) - store._untimed(None, *one) for one in window) / length_s
+        sum(sum(store.outcomes(None, *one)[:3]) - store.untimed(None, *one) for one in window) / length_s
         for window in windows
         if (length_s := _load_s(window, load))
     ]

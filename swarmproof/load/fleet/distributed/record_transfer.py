@@ -126,14 +126,14 @@ class Receiver:
         #: The same files of all workers, each with the name of the error.
         self._incomplete: dict[Path, str] = {}
 
-    def _is_current(self, report: dict[str, Any]) -> bool:
+    def is_current(self, report: dict[str, Any]) -> bool:
         """A worker that has not begun this test yet still reports on the previous one."""
         return bool(report.get("token", self._token) == self._token)
 
     def accept(self, report: dict[str, Any]) -> list[Delta]:
         """Write a report's files and return its deltas. Raises ValueError for a name that is not a record file."""
         self.lacking = {}
-        if not self._is_current(report):
+        if not self.is_current(report):
             return []
         sent = {str(name): int(size) for name, size in report.get("sizes", {}).items()}
         for name, offset, data in report.get("files", ()):

@@ -310,7 +310,7 @@ class Commander(RunExtension):
 
     def _on_worker_report(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
         report = data.get(REPORT_KEY)
-        if not report or not self._receiver or not self._receiver._is_current(report):
+        if not report or not self._receiver or not self._receiver.is_current(report):
             return
         try:
             deltas = self._receiver.accept(report)

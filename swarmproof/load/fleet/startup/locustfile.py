@@ -38,7 +38,7 @@ def apply_plan(
 ) -> None:
     """Set the hosts of this process's user classes, and `say` what changed; `refuse` what cannot run."""
     worker = isinstance(environment.runner, WorkerRunner)
-    environment._is_host_fixed = context.is_host_fixed  # for the web UI
+    environment.is_host_fixed = context.is_host_fixed  # for the web UI
     if (
         context.is_host_fixed
         and context.addresses

@@ -101,7 +101,7 @@ class SwarmGate:
             return (
                 "Host is not used here: the servers under test are chosen when the command starts. Leave it as it was."
             )
-        if is_changed and getattr(environment, "_is_host_fixed", False):
+        if is_changed and getattr(environment, "is_host_fixed", False):
             return "Host cannot be changed here: it is checked against the target when the command starts. Use --host."
         return ""
 

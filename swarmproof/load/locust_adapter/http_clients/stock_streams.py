@@ -52,7 +52,7 @@ class StockStream:
         if hasattr(body, "__dict__") and hasattr(body, "read"):
             base: Any = type(body)
             body.__class__ = _watched(base)  # other responses pay nothing
-            body._stream = self
+            body._stock_stream = self
             self._watch_socket(body)
             if self.life is not None:
                 weakref.finalize(body, self.life.leave).atexit = False
@@ -169,7 +169,7 @@ def _watched(base: type) -> type:
 
 def _reading(method: Callable[..., Any]) -> Callable[..., Any]:
     def read(self: Any, *arguments: Any, **named: Any) -> Any:
-        return self._stream.read(self, functools.partial(method, self, *arguments, **named))
+        return self._stock_stream.read(self, functools.partial(method, self, *arguments, **named))
 
     return read
 
@@ -178,11 +178,11 @@ def _iterating(method: Callable[..., Any]) -> Callable[..., Any]:
     def iterate(self: Any, *arguments: Any, **named: Any) -> Iterator[Any]:
         read = functools.partial(next, method(self, *arguments, **named), None)
         try:
-            while (data := self._stream.read(self, read)) is not None:
+            while (data := self._stock_stream.read(self, read)) is not None:
                 yield data
         finally:  # urllib3 closes the connection with its generator
-            if self._stream.life is not None:
-                self._stream.life.leave()
+            if self._stock_stream.life is not None:
+                self._stock_stream.life.leave()
 
     return iterate
 
@@ -190,7 +190,7 @@ def _iterating(method: Callable[..., Any]) -> Callable[..., Any]:
 def _feeding(method: Callable[..., Any]) -> Callable[..., Any]:
     def feed(self: Any, data: bytes) -> None:
         if data:
-            self._stream.received()
+            self._stock_stream.received()
         method(self, data)
 
     return feed

@@ -80,7 +80,7 @@ class Goal:
 def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     """Errors: PlanError, TargetError."""
     plan = base.plan
-    limits, notes = combine_limits(plan._limits, wishes.thresholds)
+    limits, notes = combine_limits(plan.limits, wishes.thresholds)
     if plan.fault:
         notes.append("the plan's own faults were left out; --fault gives the capacity under a fault")
     if wishes.by not in (None, "rate", "users"):
@@ -103,7 +103,7 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
             one.subject for one in map(parse_tolerance, plan.tolerate) if one.name == "failures" and one.subject
         ),
     )
-    script = base._resolved.checked_defines
+    script = base.resolved.checked_defines
     if script.shapes:
         raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
     counts = {key_of(name): value for name, value in plan.load.locust_options.items()}.get("rate_counts", "auto")
@@ -160,7 +160,7 @@ def _fault(base: BasePlan, text: str) -> FaultSpec:
     spec = parse_fault(timed)
     if spec.every_s or spec.heal_after_s is not None or spec.is_conditional:
         raise PlanError(advice)
-    fault = implementation(spec.kind, base.plan._services.resolve(spec).targets)
+    fault = implementation(spec.kind, base.plan.services.resolve(spec).targets)
     if fault.is_instant or not fault.has_one_outage:
         raise PlanError(f"--fault {text!r}: {spec.kind} ends by itself, so it cannot last for a whole step")
     return spec

@@ -59,12 +59,12 @@ class Window:
     @cached_property
     def names(self) -> list[str]:
         """The names that give throughput and latency: not those that are never timed, unless none is."""
-        return [name for name in self._requests if self.store._timed(name).total] or self._requests
+        return [name for name in self._requests if self.store.timed(name).total] or self._requests
 
     def _successes(self, names: Sequence[str], start: int, end: int) -> int:
         """Count the timed successes, or all of them if these names are never timed."""
-        if any(self.store._timed(name).total for name in names):
-            return sum(self.store._responses(name, start, end) for name in names)
+        if any(self.store.timed(name).total for name in names):
+            return sum(self.store.responses(name, start, end) for name in names)
         return sum(self.store.outcomes(name, start, end)[0] for name in names)
 
     def successes(self) -> list[int]:

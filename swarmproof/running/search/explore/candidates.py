@@ -101,12 +101,12 @@ def _words(plan: Plan, table: TargetTable, parents: Set[str]) -> dict[str, list[
     roles |= dict.fromkeys(("leader", "follower"), size >= 2 and LEADER in table.capabilities)
     of = f" of {name}" if sum(bool(one.cluster_size) for one in plan.target) > 1 else ""
     words = {role: [f"{role}{of}"] for role, exists in roles.items() if exists}
-    routes = plan._services.routes
+    routes = plan.services.routes
     callers = {
         other.name or other.kind: other
         for other in services_of(plan)
         if routes.get(other.names_among(plan.target)[0], set()) & {name, *table.instance_fields}
-        or name in other._callees
+        or name in other.callees
     }
     return words | {
         "name": [name],
@@ -139,7 +139,7 @@ def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> Can
     name = table.name or table.kind
     try:
         spec = parse_fault(f"{text} @0s")
-        plan._services.aims.check(FaultTable.from_spec(spec))
+        plan.services.aims.check(FaultTable.from_spec(spec))
     except FaultMistake:
         return None
     if DATA in CATALOGUE[spec.kind].requires and getattr(table, "data", None) is not None:

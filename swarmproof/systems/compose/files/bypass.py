@@ -74,8 +74,8 @@ class RealStack:
         self.projects = {model["name"] for model in models if "name" in model}
         services = [item for model in models for item in model.get("services", {}).items()]
         published = (published_by(name, port) for name, entry in services for port in entry.get("ports", ()))
-        self._published = [one for one in dict.fromkeys(published) if one.ports and one.protocol in ("tcp", "udp")]
-        hosts = {one.host for one in self._published if one.host}
+        self.published = [one for one in dict.fromkeys(published) if one.ports and one.protocol in ("tcp", "udp")]
+        hosts = {one.host for one in self.published if one.host}
         spelled = [f"[{host}]" if ":" in host else host for host in hosts]
         self._hosts = [host for host in spelled if not re.fullmatch(_LOOPBACK, host)]
         self._numbered = {f"{project}-{name}" for project in self.projects for name, _ in services}
@@ -121,5 +121,5 @@ class RealStack:
         pattern = rf"(?:(\w+)://(?:[^\s/@]*@)?)?(?<![\w.])({'|'.join(hosts)})(?::(\d{{1,5}}))?(?![\w.:@-])"
         for scheme, host, given in re.findall(pattern, text.lower()):
             number = int(given or _DEFAULT_PORTS.get(scheme, 0))
-            if found := next((one for one in self._published if number in one.ports), None):
+            if found := next((one for one in self.published if number in one.ports), None):
                 yield RealAddress(f"{host}:{number}", found.service, found.inner)

@@ -60,7 +60,7 @@ class Service:
         self.policy = _restart_policy(entry)
         dependents = [other.get("depends_on", {}).get(name) for other in model["services"].values()]
         #: Whether others depend on it, but all with `required: false`.
-        self._is_optional = {how.get("required", True) for how in dependents if how} == {False}
+        self.is_optional = {how.get("required", True) for how in dependents if how} == {False}
         self.networks: list[str] = list(entry.get("networks", ()))
         self.can_publish = any(not (model["networks"][one] or {}).get("internal") for one in entry.get("networks", ()))
         ports = entry.get("ports", ()) if self.can_publish else ()
@@ -123,8 +123,8 @@ class Definition:
         for name in (*jobs, *awaited):
             self.service(name, "jobs").is_job = True
         for name in jobs:
-            self.services[name]._is_optional = False
-        for published in self.real._published:
+            self.services[name].is_optional = False
+        for published in self.real.published:
             if (service := self.services.get(published.service)) and service.can_publish:
                 service._declared_elsewhere.append((published.inner, published.protocol))
         names = [name for one in self.services.values() for name in {*one.instances, *one.instances.values()}]

@@ -45,7 +45,7 @@ class Changes:
             if not self._is_fresh and key not in self._workloads:
                 self._registration = self._registration or Registration(self._namespace, self._run)
                 self._workloads[key] = workload
-                lease, name = self._registration._name, self._namespace.name
+                lease, name = self._registration.name, self._namespace.name
                 self._when_killed(templates.command_for(self._cluster, name, self._run, lease, list(self._workloads)))
             yield
 

@@ -77,7 +77,7 @@ def await_job(workload: Workload, job: Object, log_path: Path, why_stopped: Call
             time.sleep(_AGAIN_S)
         with suppress(TargetError):  # it may never have started
             output = b"".join(namespace.logs(pod.name, container, tailLines=_LOG_LINES)) if pod else b""
-            workload._logs._append(log_path, redact(output.decode(errors="replace")))
+            workload.logs.append(log_path, redact(output.decode(errors="replace")))
         if not failure:
             return ""
         about = [one for one in namespace.list("events") if one["involvedObject"].get("name", "").startswith(name)]

@@ -179,9 +179,9 @@ class PodRollout(ByController):
         why = why or pod.why_not_ready()
         lines = [
             f"{workload.name} {what}: {why}",
-            *workload._events.warnings_about(workload.name, [pod], self._began_ns),
+            *workload.events.warnings_about(workload.name, [pod], self._began_ns),
         ]
-        if output := workload._logs.last_output(pod):
+        if output := workload.logs.last_output(pod):
             lines.append(describe_log(workload.log_path_of(pod), output))
         return TargetNotReady("\n    ".join(lines))
 

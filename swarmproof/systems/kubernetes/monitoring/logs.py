@@ -53,7 +53,7 @@ class Logs:
 
     def note(self, path: Path, text: str) -> None:
         """Add a line of our own."""
-        self._append(path, f"[kubernetes] {redact(text)}\n")
+        self.append(path, f"[kubernetes] {redact(text)}\n")
 
     def follow(self, pod: Pod, path: Path) -> None:
         """Call it after each change of the pod. From now on its output goes to `path`."""
@@ -94,7 +94,7 @@ class Logs:
                     if new:
                         shown = redact("\n".join(new)).split("\n")
                         source.tail.extend(shown)
-                        self._append(source.path, "".join(f"{prefix}{line}\n" for line in shown))
+                        self.append(source.path, "".join(f"{prefix}{line}\n" for line in shown))
                     if self._closed.is_set() or self._sizes[source.path] >= MAX_LOG_BYTES:
                         break
             except TargetError as error:
@@ -110,7 +110,7 @@ class Logs:
         with self._lock:
             self._streams -= 1
 
-    def _append(self, path: Path, text: str) -> None:
+    def append(self, path: Path, text: str) -> None:
         with self._lock:
             if self._closed.is_set() or self._sizes[path] >= MAX_LOG_BYTES:
                 return

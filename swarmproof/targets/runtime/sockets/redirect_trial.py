@@ -30,7 +30,7 @@ def why_unavailable() -> str | None:
         Guard() as guard,
     ):
         ports = named.getsockname()[1], reached.getsockname()[1]
-        guard._redirects.append(Redirect("tcp", "", *ports))
+        guard.redirects.append(Redirect("tcp", "", *ports))
         trial = guard.spawn([*SCRIPT_PYTHON, "-c", _CLIENT, *map(str, ports)], output=output)
         try:
             trial.wait(_WITHIN_S)

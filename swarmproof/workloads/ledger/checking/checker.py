@@ -88,7 +88,7 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
     checks: list[Check] = []
     for name, audit in audits.items():
         check = audit.as_check()
-        if audit.ledger._resource:
+        if audit.ledger.resource:
             checks += resource_checks(name, audit.ledger, check, audit=audit._edits, gap=audit.gap, asked=asked)
         else:
             checks.append(check)
@@ -97,10 +97,10 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
 
 def _problem_of(ledger: LedgerHistory, asked: Asked) -> str:
     """A correct reader finds nothing if the run has separated the folder that it reads from the one that is written."""
-    if not (asked._split_folders and ledger.problem.startswith(f"{NOT_PROVED}: ")):
+    if not (asked.split_folders and ledger.problem.startswith(f"{NOT_PROVED}: ")):
         return ledger.problem
     return (
-        f"{NOT_PROVED}, possibly because swarmproof split a folder: {asked._split_folders[0]}; "
+        f"{NOT_PROVED}, possibly because swarmproof split a folder: {asked.split_folders[0]}; "
         f"mount the outer folder in both services; otherwise{ledger.problem.removeprefix(NOT_PROVED)}"
     )
 
@@ -129,10 +129,10 @@ class _Audit:
         #: The number of a follower's entries whose writes cannot be looked for in the other ledger, for lack of an id.
         self._unmatched = 0
         self._refused: Sequence[int] = leader._refused if leader else ledger._refused
-        of_edits = reopen_steps(ledger._steps, asked._injected)
-        reopen_deletions(ledger._steps, asked)
+        of_edits = reopen_steps(ledger.steps, asked.injected)
+        reopen_deletions(ledger.steps, asked)
         self._entries: Sequence[Entry] = leader._entries if leader else entries_of(ledger)
-        self._steps: Sequence[Step] = leader._steps if leader else ledger._steps
+        self._steps: Sequence[Step] = leader._steps if leader else ledger.steps
         self._edits: EntryAudit | None = None
         if leader and leader.tally:
             self.outcomes = leader.tally.outcomes_of_follower()
@@ -154,7 +154,7 @@ class _Audit:
             return
         self.tally = counted
         before = required.copy()
-        self._injection_doubt = excuse_writes(self.writes, counted, self._refused, asked._injected)
+        self._injection_doubt = excuse_writes(self.writes, counted, self._refused, asked.injected)
         self.outcomes[counted.outcomes != before] = INDETERMINATE
         if without_id := int((counted.missing & ~counted.visible).sum()):
             self.gap = f"the reader uses ids, but none was assigned to {plural(without_id, 'write')} that must exist"
@@ -242,7 +242,7 @@ class _Audit:
 
     def _late_reads(self) -> list[LateRead]:
         """A fault and its recovery stop the clock, so only a wait that lies wholly outside them counts."""
-        windows = self.asked._fault_windows
+        windows = self.asked.fault_windows
         reads = [] if windows is None else [LateRead(*fields) for fields in self.how.late]
         return [one for one in reads if all(one.to_ns < first or one.from_ns > last for first, last in windows or ())]
 

@@ -86,13 +86,13 @@ def _may_recreate(step: Step, deletion: Step) -> bool:
 
 def entries_of(ledger: LedgerHistory) -> list[Entry]:
     """A step may name its entry by the ref or by the id. The entries that this test wrote come first, oldest first."""
-    writes, steps = ledger.writes, ledger._steps
-    if not (steps or writes._values):
+    writes, steps = ledger.writes, ledger.steps
+    if not (steps or writes.field_values):
         return []
     owners, foreign_keys = _owners(writes, steps)
     call_ns = np.asarray(writes.call_ns)
     is_used = np.zeros(len(call_ns) + len(foreign_keys), np.bool_)
-    is_used[owners] = is_used[list(writes._values)] = True
+    is_used[owners] = is_used[list(writes.field_values)] = True
     rows = np.flatnonzero(is_used[: len(call_ns)])
     rows = rows[np.argsort(call_ns[rows], kind="stable")]  # their steps lie in memory in about this order
     size = len(rows) + len(foreign_keys)
@@ -130,7 +130,7 @@ def _as_steps(writes: Writes, rows: Ints, refs: list[str]) -> Iterator[Step]:
     columns = (
         repeat(WRITE),
         refs,
-        map(writes._values.get, places),
+        map(writes.field_values.get, places),
         np.asarray(writes.call_ns)[rows].tolist(),
         np.where(outcomes == INDETERMINATE, LARGEST, np.asarray(writes.return_ns)[rows]).tolist(),
         outcomes.tolist(),

@@ -146,11 +146,11 @@ class EntryAudit:
         """Return whether the final read has the entry, and its value there."""
         read = self._read
         if entry.row is None:
-            return read.counts[entry.key] > 0, read._values.get(entry.key)
+            return read.counts[entry.key] > 0, read.field_values.get(entry.key)
         if not self._copies[entry.row]:
             return False, None
         key = self._writes.ids[entry.row] if self._counted.by_id else None
-        return True, read._values.get(key or entry.key)
+        return True, read.field_values.get(key or entry.key)
 
     def _may_be_another(self, entry: Entry, final: Values | None) -> bool:
         """Return whether the id of a deleted entry may have been given to one that this test does not know."""
@@ -268,7 +268,7 @@ def step_counts(steps: Sequence[Step]) -> dict[str, int]:
 
 def unexplained_steps(steps: Sequence[Step], asked: Asked) -> Iterator[tuple[bool, str]]:
     """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
-    if (windows := asked._fault_windows) is None:
+    if (windows := asked.fault_windows) is None:
         return
     indeterminate = [one for one in steps if one.outcome == INDETERMINATE]
     for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):

@@ -84,17 +84,17 @@ def observations(name: str, ledger: LedgerHistory, audit: EntryAudit | None, ask
     """Report stale reads, and changes and deletions without a clear outcome."""
     if audit and (stale := audit.findings[STALE_READS]):
         oldest = max(stale, key=lambda one: one.read.call_ns - one.step.return_ns)
-        reads = plural(sum(step.kind == SAW for step in ledger._steps), "read")
+        reads = plural(sum(step.kind == SAW for step in ledger.steps), "read")
         were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
         age = lasting(oldest.read.call_ns - oldest.step.return_ns)
         text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {_sentence(oldest, asked)}"
-        if not ledger._reads_may_be_stale:
+        if not ledger.reads_may_be_stale:
             yield Observation(STALE_ENTRY_READS, name, text)
         elif any(map(audit.has_caught_up, stale)):
             yield Observation(STALE_RESPONSES, name, text)
         else:
             yield Observation(UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost")
-    for is_most, text in unexplained_steps(ledger._steps, asked):
+    for is_most, text in unexplained_steps(ledger.steps, asked):
         remedy = "; if that is a refusal, list its status in refused=" if is_most else ""
         yield Observation(STALLED_LEDGER if is_most else INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}")
 

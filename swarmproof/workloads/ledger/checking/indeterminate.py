@@ -22,10 +22,10 @@ _REDIRECT: Final = re.compile(r"-> 30\d\b")
 
 def outside_faults(writes: Writes, asked: Asked) -> Bools:
     """Mark the writes that overlap no fault or recovery period. None is marked if the faults are unknown."""
-    outside = np.full(len(writes.refs), asked._fault_windows is not None)
-    if asked._fault_windows:
+    outside = np.full(len(writes.refs), asked.fault_windows is not None)
+    if asked.fault_windows:
         call, end = np.asarray(writes.call_ns), writes.ends()
-        for first, last in asked._fault_windows:
+        for first, last in asked.fault_windows:
             outside &= (end < first) | (call > last)
     return outside
 
@@ -33,7 +33,7 @@ def outside_faults(writes: Writes, asked: Asked) -> Bools:
 def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> Iterator[Observation]:
     """Report the indeterminate writes outside faults, except those that the end of the load cut off."""
     is_indeterminate = np.asarray(writes.outcomes) == INDETERMINATE
-    if asked._fault_windows is None or not is_indeterminate.any():
+    if asked.fault_windows is None or not is_indeterminate.any():
         return
     ended, declined = np.zeros_like(is_indeterminate), np.zeros_like(is_indeterminate)
     for row in np.flatnonzero(is_indeterminate).tolist():

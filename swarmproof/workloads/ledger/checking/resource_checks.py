@@ -62,7 +62,7 @@ def resource_checks(
     name: str, ledger: LedgerHistory, check: Check, *, audit: EntryAudit | None, gap: str, asked: Asked
 ) -> list[Check]:
     """`check` is that of the ledger alone, and `gap` is why that proves nothing."""
-    facts = ledger._resource
+    facts = ledger.resource
     assert facts is not None
     covered = _coverage(ledger, audit, gap, asked)
     check = _with_duplicates(name, ledger, facts, _qualified(name, ledger, facts, covered, check))
@@ -162,14 +162,14 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
     if check.verdict == UNKNOWN or not facts.listing.get("strangers"):
         return check
     writes, sent, unanswered = ledger.writes, set(), Counter[tuple[str, str]]()
-    for row, values in writes._values.items():
+    for row, values in writes.field_values.items():
         pairs = [(field, digest_of(token)) for field, token in fields_of(values)]
         sent.update(pairs)
         if writes.outcomes[row] != REFUSED:
             unanswered.update(pairs * (writes.ids[row] is None))
     if facts.omissions or facts.excuses or facts.released:  # they may have created or copied objects
         return check
-    edits = (step.values for step in ledger._steps if step.kind == CHANGE)
+    edits = (step.values for step in ledger.steps if step.kind == CHANGE)
     sent -= (
         {(field, digest_of(token)) for values in edits for field, token in fields_of(values)}
         if facts.foreign_edits

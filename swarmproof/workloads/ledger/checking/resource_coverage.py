@@ -25,12 +25,12 @@ class BlindDeletions(NamedTuple):
 
 def blind_deletions(ledger: LedgerHistory, asked: Asked) -> BlindDeletions:
     """A read vouches for an object if the DELETE came next, and no fault came between them."""
-    found, writes, facts = BlindDeletions([], []), ledger.writes, ledger._resource
+    found, writes, facts = BlindDeletions([], []), ledger.writes, ledger.resource
     assert facts is not None
     if facts.proof.get("delete_needs_object"):
         return found
     steps: dict[str, list[Step]] = defaultdict(list)
-    for step in sorted(ledger._steps, key=lambda one: one.call_ns):
+    for step in sorted(ledger.steps, key=lambda one: one.call_ns):
         if step.outcome != REFUSED:
             steps[step.key].append(step)
     within_ns = int((ledger.within_s or 0) * 1e9)

@@ -89,7 +89,7 @@ class _Narrowing:
             if key is not None:
                 self._rows[key].append(row)
         self._steps: dict[str, list[Step]] = defaultdict(list)
-        for step in sorted(ledger._steps, key=lambda one: one.call_ns):
+        for step in sorted(ledger.steps, key=lambda one: one.call_ns):
             if step.key in self._rows:
                 self._steps[step.key].append(step)
                 facts.all_steps.append(step)
@@ -160,7 +160,7 @@ class _Narrowing:
         read = self._ledger.read
         assert read is not None
         steps = [one for one in self._steps.get(key, ()) if one.kind != SAW]
-        return self._agrees(key, steps, read._values.get(key), exists=bool(read.counts[key]))
+        return self._agrees(key, steps, read.field_values.get(key), exists=bool(read.counts[key]))
 
     def _agrees(self, key: str, steps: Sequence[Step], shown: Values | None, *, exists: bool) -> bool:
         """Return whether a read shows what the create and these edits have certainly left."""
@@ -170,7 +170,7 @@ class _Narrowing:
         done = [one for one in steps if one.outcome == ACKNOWLEDGED]
         if any(one.kind == DELETE for one in done):
             return not exists
-        sent = (self._writes._values.get(rows[0]), *(one.values for one in done))
+        sent = (self._writes.field_values.get(rows[0]), *(one.values for one in done))
         last = {name: digest for values in sent for name, digest in digests(self._kept(key, values)).items()}
         return exists and last.items() <= digests(shown).items()
 
@@ -251,23 +251,23 @@ class _Narrowing:
                 self._leave_fields(key, notes.SHARED)
             elif (identity := self._identity(key, rows, steps, reuses_ids=bool(reuses_ids))) is not Identity.SAME:
                 self._leave_successor(key, identity)
-        for row, values in list(writes._values.items()):
+        for row, values in list(writes.field_values.items()):
             if kept := self._kept(writes.ids[row] or "", values, self._ignored_by_create):
-                writes._values[row] = kept
+                writes.field_values[row] = kept
             else:
-                del writes._values[row]
+                del writes.field_values[row]
         hides_reads = bool(reuses_ids) or proof.get("absent_status") in (None, 200)
-        ledger._steps = [one for key in self._steps for one in self._narrowed(key, hides_reads=hides_reads)]
+        ledger.steps = [one for key in self._steps for one in self._narrowed(key, hides_reads=hides_reads)]
         for row in self._optional:  # a deletion that may have happened, and that no request describes
             at_ns = writes.call_ns[row]
-            ledger._steps.append(Step(DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
+            ledger.steps.append(Step(DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
         if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
             names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
             ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
 
     def _leave_successor(self, key: str, identity: Identity) -> None:
         assert self._ledger.read is not None
-        shown = self._kept(key, self._ledger.read._values.get(key))
+        shown = self._kept(key, self._ledger.read.field_values.get(key))
         if identity is Identity.UNCLEAR or not (key in self._undeleted or self._identities.claim_create(shown)):
             self._facts.unidentified.append(key)
         self._leave_fields(key, "another object may have got the id")
@@ -336,7 +336,9 @@ class _Narrowing:
                 continue
             request = writes.requests[second] or ""
             is_new = request.startswith("POST") and request.endswith("201")
-            if key not in self._facts.released and (not is_new or writes._values[first] == writes._values[second]):
+            if key not in self._facts.released and (
+                not is_new or writes.field_values[first] == writes.field_values[second]
+            ):
                 self._facts.doubt = (
                     f"two creates returned {key}; if a create is an upsert, send new names, as from text()"
                 )
@@ -347,6 +349,6 @@ class _Narrowing:
         deletions = sum(one.kind == DELETE and one.outcome == ACKNOWLEDGED for one in steps)
         if read is None or not read.counts[key] or deletions < len(rows):
             return Identity.SAME
-        sent = [self._kept(key, writes._values.get(row), self._ignored_by_create) for row in rows]
+        sent = [self._kept(key, writes.field_values.get(row), self._ignored_by_create) for row in rows]
         sent += [self._kept(key, one.values) for one in steps if one.kind == CHANGE]
-        return self._identities.of(self._kept(key, read._values.get(key)), sent, reuses_ids=reuses_ids)
+        return self._identities.of(self._kept(key, read.field_values.get(key)), sent, reuses_ids=reuses_ids)

@@ -67,8 +67,8 @@ class Identities:
     @cached_property
     def _paths_by_digest(self) -> Counter[str]:
         writes = self._ledger.writes
-        sent = [(writes.ids[row], values) for row, values in writes._values.items()]
-        sent += [(step.key, step.values or "") for step in self._ledger._steps if step.kind == CHANGE]
+        sent = [(writes.ids[row], values) for row, values in writes.field_values.items()]
+        sent += [(step.key, step.values or "") for step in self._ledger.steps if step.kind == CHANGE]
         pairs = {(path, digest_of(token)) for path, values in sent for token in tokens_of(values)}
         return Counter(digest for _, digest in pairs)
 
@@ -76,4 +76,4 @@ class Identities:
     def _unacknowledged(self) -> list[dict[str, str]]:
         writes = self._ledger.writes
         rows = (row for row, path in enumerate(writes.ids) if path is None and writes.outcomes[row] != REFUSED)
-        return [digests(writes._values.get(row)) for row in rows]
+        return [digests(writes.field_values.get(row)) for row in rows]

@@ -104,7 +104,7 @@ class _ErrorPage(Response):
 
 
 class InvariantClient(ReadClient):
-    """Until `_begin`, which is after the login, it behaves like the client of a reader."""
+    """Until `begin_evaluation`, which is after the login, it behaves like the client of a reader."""
 
     def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
         super().__init__(environment, host, user)
@@ -114,7 +114,7 @@ class InvariantClient(ReadClient):
         self._reads: dict[tuple[Any, ...], tuple[requests.PreparedRequest, int, bytes]] = {}
         self._has_written = False
 
-    def _begin(self) -> None:
+    def begin_evaluation(self) -> None:
         self._has_begun, self.error = True, None
 
     def _is_error(self, status: int) -> bool:
@@ -137,7 +137,7 @@ class InvariantClient(ReadClient):
     def note_protocol_call(self) -> None:
         self._has_written |= self._has_begun  # any method may write
 
-    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+    def note_grpc_call(self, *, writes: bool, streams: bool) -> None:
         self._has_written |= self._has_begun and writes
 
     def _keep(self, response: requests.Response) -> None:
@@ -150,10 +150,10 @@ class InvariantClient(ReadClient):
         spoiling = next((use for use in self._uses if use.spoils(has_held=has_held)), None)
         return spoiling.description if spoiling else ""
 
-    def _repeatable_reads(self) -> list[tuple[requests.PreparedRequest, int, bytes]]:
+    def repeatable_reads(self) -> list[tuple[requests.PreparedRequest, int, bytes]]:
         return [] if self._has_written else list(self._reads.values())
 
-    def _answers_alike(self, sent: requests.PreparedRequest, status: int, content: bytes) -> bool:
+    def answers_alike(self, sent: requests.PreparedRequest, status: int, content: bytes) -> bool:
         """Send a request again on a new connection, and return whether the response is the same."""
         self.close()
         with contextlib.suppress(requests.RequestException):

@@ -138,7 +138,7 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
             return HELD, "its responses vary, and it is not repeated because it may have side effects"
         for number in _repetitions():
             if number > _REPEATS // 2:  # or a balancer that takes turns could give every run the same instance
-                first.client._answers_alike(*first.client._repeatable_reads()[0])
+                first.client.answers_alike(*first.client.repeatable_reads()[0])
             with _Evaluation(one, environment) as again:
                 outcome, message = again.run(retries=False)
                 if outcome == UNDECIDED and (again.client.error or not again.has_started):
@@ -188,15 +188,15 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
         """Send the function's requests again if they only read, and return whether any response differs."""
         try:
             with self._time_limit():
-                for read in self.client._repeatable_reads():
-                    if not all(self.client._answers_alike(*read) for _ in self._replays()):
+                for read in self.client.repeatable_reads():
+                    if not all(self.client.answers_alike(*read) for _ in self._replays()):
                         return True
         except ReadError:
             return True
         return False
 
     def _replays(self) -> Iterator[int]:
-        return _repetitions(_REPEATS_S / len(self.client._repeatable_reads()))
+        return _repetitions(_REPEATS_S / len(self.client.repeatable_reads()))
 
     def is_repeatable(self) -> bool:
         """Return whether the call has left the script's variables alone, and had no other means of writing."""
@@ -214,7 +214,7 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
                 with contextlib.suppress(Exception):
                     self._state = fingerprints(one.function)
             self.has_started = True
-            self.client._begin()
+            self.client.begin_evaluation()
             since_s = time.monotonic()
             result = one.function(self.client) if one.takes_client else one.function()
         if error := background_errors.take_since(since_s):  # from a greenlet, thread or pool

@@ -91,7 +91,7 @@ class ValueSeries:
         self.behind = []
         for write in cooperatively(self._writes):
             key = write.key if write.key in snapshot.found else write.ref
-            values = snapshot._values.get(key)
+            values = snapshot.field_values.get(key)
             if write.ref in self._expected.deleted:
                 is_right = not snapshot.has(write)
             elif values is None:
@@ -109,7 +109,7 @@ class ValueSeries:
                 if not self._has_returned:
                     self.behind.append(write)
                 elif (right := self._right[write.ref]) is not None:
-                    snapshot._values[key] = right
+                    snapshot.field_values[key] = right
                 else:
                     snapshot.found.pop(key, None)
-                    snapshot._values.pop(key, None)
+                    snapshot.field_values.pop(key, None)

@@ -57,7 +57,7 @@ class _WaitingClient(ReadClient):
         finally:
             self.is_subscribing = False
 
-    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+    def note_grpc_call(self, *, writes: bool, streams: bool) -> None:
         if streams:
             self.note_subscription()
 

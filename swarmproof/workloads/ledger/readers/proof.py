@@ -114,10 +114,10 @@ class Proof:
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
         """Whether no further attempt is needed."""
-        if reader.ledger._driver is not None:
-            return bool(reader.ledger._driver.prove(reader))
+        if reader.ledger.driver is not None:
+            return bool(reader.ledger.driver.prove(reader))
         writes = [write for write in writes if write.status == OK]
-        reader._fields.update(name for write in writes for name, _ in fields_of(write.values))
+        reader.fields.update(name for write in writes for name, _ in fields_of(write.values))
         if reader.ledger.lookup is None:
             return self._try(reader, writes)
         writes = list({one[:2]: one for one in writes[:_LOOKUPS] + writes[-_LOOKUPS:]}.values())
@@ -151,7 +151,7 @@ class Proof:
         if write := next(filter(snapshot.has, writes), None):
             reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
             for one in writes:
-                shown = dict(fields_of(snapshot._values.get(one.key, snapshot._values.get(one.ref))))
+                shown = dict(fields_of(snapshot.field_values.get(one.key, snapshot.field_values.get(one.ref))))
                 same = (
                     field
                     for field, token in fields_of(one.values)

@@ -85,13 +85,13 @@ def open_client(reader: ReadClient, environment: Any, user_classes: list[Any], h
 
 def _choose(user_classes: list[Any], environment: Any, host: str | None) -> Any:
     if host is not None:
-        user_classes = [user for user in user_classes if user._host_text(environment) == host] or user_classes
+        user_classes = [user for user in user_classes if user.resolved_host_text(environment) == host] or user_classes
     servers = {
         (
             user.client_class,
             getattr(user, "codec", None),
             getattr(user, "namespace", None),
-            host or user._host_text(environment),
+            host or user.resolved_host_text(environment),
         )
         for user in user_classes
     }

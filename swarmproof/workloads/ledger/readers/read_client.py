@@ -107,7 +107,7 @@ class ReadClient(requests.Session):
         #: For invariants, which are not run again after an error: until then GET and HEAD are retried.
         self.retry_until = 0.0
         self._environment, self._host = environment, host
-        self._grpc: Any = None
+        self.cached_grpc_channel: Any = None
         self.protocol_users: list[Any] = [user] if user else list(filter(has_call_client, users))
         #: The client of one of those, once the script has used it.
         self.protocol: Any = None
@@ -155,13 +155,13 @@ class ReadClient(requests.Session):
         return self._own_channel().expect_status(*codes)
 
     def _own_channel(self) -> Any:
-        if self._grpc is None:
+        if self.cached_grpc_channel is None:
             from swarmproof.workloads.ledger.recording.grpc import read_channel
 
-            self._grpc = read_channel(self, self._environment, self._host)
-        return self._grpc
+            self.cached_grpc_channel = read_channel(self, self._environment, self._host)
+        return self.cached_grpc_channel
 
-    def _note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+    def note_grpc_call(self, *, writes: bool, streams: bool) -> None:
         """A call on `channel` has been answered, or its stream has begun."""
         self.active_at = time.monotonic()
         self.trace.responses += 1
@@ -169,8 +169,8 @@ class ReadClient(requests.Session):
     def close(self) -> None:
         super().close()
         self.close_protocol()
-        if self._grpc is not None:
-            self._grpc.disconnect()
+        if self.cached_grpc_channel is not None:
+            self.cached_grpc_channel.disconnect()
 
     def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
         """Send a prepared HTTP request, or a message of the users' protocol."""

@@ -72,9 +72,9 @@ class ReadSeries:
             stored = {key: ref for key, ref in previous.stored.items() if key in absent}
             found = snapshot.found + Counter(absent - stored.keys())
             snapshot = replace(snapshot, found=found, stored=snapshot.stored | stored)
-            snapshot._values = {
-                key: previous._values[key] for key in absent & previous._values.keys()
-            } | snapshot._values
+            snapshot.field_values = {
+                key: previous.field_values[key] for key in absent & previous.field_values.keys()
+            } | snapshot.field_values
         self._previous = snapshot
         return snapshot
 

@@ -72,7 +72,7 @@ class Snapshot:
     #: Whether the application's responses show that the list has no further page.
     is_whole: bool = field(default=False, compare=False)
     #: By ref or id, if the reader returns values.
-    _values: dict[str, Values] = field(default_factory=dict)
+    field_values: dict[str, Values] = field(default_factory=dict)
 
     def has(self, write: Write) -> bool:
         return write.is_in(self.found) or self.stored.get(write.key) == write.ref
@@ -103,12 +103,10 @@ class Reader:
         self.trace = Trace()
         self.usual_redirects: set[str] = set()
         #: The fields that the users have written, and those that the proof has read as they were written.
-        self._fields: set[str] = set()
+        self.fields: set[str] = set()
         self.proved_fields: set[str] = set()
-        self._listener = (
-            Listener(ledger._readers["listen"], ledger, environment) if "listen" in ledger._readers else None
-        )
-        self._environment = environment
+        self.listener = Listener(ledger.readers["listen"], ledger, environment) if "listen" in ledger.readers else None
+        self.environment = environment
         self._client: ReadClient | None = None
         self._began, self._progress = 0.0, StallTimer()
 
@@ -144,8 +142,8 @@ class Reader:
                     if value not in snapshot.found:
                         self._advance(len(snapshot.found) / len(writes))
                     snapshot.found[value] += 1
-                    if self.ledger._has_values and self._fields:
-                        snapshot._values[value] = self._selected(content)
+                    if self.ledger.has_values and self.fields:
+                        snapshot.field_values[value] = self._selected(content)
                 else:
                     self._count_foreign(value, snapshot)
                 if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
@@ -174,7 +172,7 @@ class Reader:
     @contextlib.contextmanager
     def _session(self, limit_s: float) -> Iterator[ReadClient]:
         is_new = self._client is None
-        client = self._client = self._client or ReadClient(self._environment, self.ledger.host, self.ledger.user)
+        client = self._client = self._client or ReadClient(self.environment, self.ledger.host, self.ledger.user)
         check_codes(self.ledger, client)
         self._began = client.active_at = time.monotonic()
         self._progress = StallTimer(limit_s)
@@ -186,7 +184,7 @@ class Reader:
 
         try:
             with WORKER_FILES.watching(self.ledger.read, self.ledger.lookup) as files, time_limit(why_overdue):
-                if is_new and self.ledger.login is not None and self._listener is None:
+                if is_new and self.ledger.login is not None and self.listener is None:
                     self.ledger.login(client)
                 client.error = client.last_response = None
                 client.trace = self.trace = Trace()
@@ -208,8 +206,8 @@ class Reader:
     def _values(self, client: ReadClient, snapshot: Snapshot) -> Iterator[tuple[str, object]]:
         """Yield each ref or id, with its value if the reader returns values."""
         assert self.ledger.read is not None
-        result: Any = (self._listener.received if self._listener else self.ledger.read)(client)
-        has_values, (argument,) = self.ledger._has_values, self.ledger._readers
+        result: Any = (self.listener.received if self.listener else self.ledger.read)(client)
+        has_values, (argument,) = self.ledger.has_values, self.ledger.readers
         if has_values and isinstance(result, Mapping):
             result = result.items()
         is_response = hasattr(result, "status_code")
@@ -231,12 +229,12 @@ class Reader:
 
     def _selected(self, content: object) -> Values:
         try:
-            return selected(content, self._fields)
+            return selected(content, self.fields)
         except TypeError as error:
-            raise BrokenReader(f"{next(iter(self.ledger._readers))}=: {error}") from None
+            raise BrokenReader(f"{next(iter(self.ledger.readers))}=: {error}") from None
 
     def _look_up(self, client: ReadClient, writes: Sequence[Write]) -> Snapshot:
-        if driver := self.ledger._driver:
+        if driver := self.ledger.driver:
             driver.prepare(self, writes)
         writes = [write for write in writes if write.server_id is not None] or writes
         if not writes:
@@ -257,7 +255,7 @@ class Reader:
                 errors.append(error)
 
         # A lookup that does not use `client` may share one database connection between its calls.
-        is_concurrent = driver is not None or client.last_response is not None or client._grpc is not None
+        is_concurrent = driver is not None or client.last_response is not None or client.cached_grpc_channel is not None
         others = [gevent.spawn(work) for _ in range(CONCURRENT_LOOKUPS - 1) if is_concurrent]
         try:
             work()
@@ -274,7 +272,7 @@ class Reader:
         answer = self.ledger.lookup(client, key)
         client.raise_caught_error()
         client.active_at = time.monotonic()
-        if self.ledger._has_values and answer is not None:
+        if self.ledger.has_values and answer is not None:
             return (self._selected(answer),)
         if answer is None or isinstance(answer, bool):
             return bool(answer)
@@ -297,9 +295,9 @@ class Reader:
                 client.error = None
                 return
             except (LookupError, TypeError, ValueError) as error:
-                must = "entry= must return None" if self.ledger._has_values else "lookup= must return False"
+                must = "entry= must return None" if self.ledger.has_values else "lookup= must return False"
                 raise ReadError(f"{must} for a missing key, but raised {describe(error)}") from error
-        if self.ledger._has_values:
+        if self.ledger.has_values:
             raise BrokenReader(f"entry= returned a value for {key!r}, which was never written; it must return None")
         raise BrokenReader(
             f"lookup= returned {redact(repr(answer)):.60} for {key!r}, which was never written; "
@@ -346,7 +344,7 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
         snapshot.shows_duplicates = False
         if isinstance(answer, tuple):
             snapshot.found[write.key] = 1
-            (snapshot._values[write.key],) = answer
+            (snapshot.field_values[write.key],) = answer
         elif answer is True or str(answer) == write.key:
             snapshot.found[write.key] = 1
         elif write.server_id is None:

@@ -65,8 +65,8 @@ class FinalRead:
         expected: Expectations | None = None,
     ) -> None:
         self._edits = expected or Expectations()
-        reader._fields = self._edits.fields
-        if reader._listener is None:  # a deletion takes back no message
+        reader.fields = self._edits.fields
+        if reader.listener is None:  # a deletion takes back no message
             writes = self._edits.applied_to(writes)
         self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
         self._writes = writes
@@ -80,7 +80,7 @@ class FinalRead:
         self._expected: list[Write] = []
         self._missing = 0
         self._series = ReadSeries()
-        self._values = ValueSeries(self._edits, self._writes, with_deletions=not parent or reader.ledger._has_values)
+        self._values = ValueSeries(self._edits, self._writes, with_deletions=not parent or reader.ledger.has_values)
         self._lateness = Lateness(reader.ledger)
         for sample in (one for one in reader.samples if one.pages):
             self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
@@ -243,8 +243,8 @@ class FinalRead:
             return
         is_lookup = self.reader.ledger.lookup is not None
         how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, self._doubt())
-        how = self._with_findings(how)._replace(edit_requests=successes(self.reader._environment.stats))
-        log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored, values=snapshot._values)
+        how = self._with_findings(how)._replace(edit_requests=successes(self.reader.environment.stats))
+        log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored, values=snapshot.field_values)
 
     def _with_findings(self, how: Reading) -> Reading:
         """Add what only the reader knows: how the reads differed, and the rows that belong to no write."""
@@ -268,11 +268,11 @@ class FinalRead:
             has_baseline=old_rows is not None,
             late=() if series.vanished else self._lateness.findings(snapshot.has),  # a stale copy proves no delay
             ignores_ids=self.reader.ignores_ids,
-            has_values=self.reader.ledger._has_values,
+            has_values=self.reader.ledger.has_values,
             proved_fields=sorted(self.reader.proved_fields),
             listed_before=[one.ref for one in self._edits.adopted if one.ref in self.reader.baseline],
             reverted=_counted(self._values.reverted),
-            reconnections=self.reader._listener.reconnections if self.reader._listener else None,
+            reconnections=self.reader.listener.reconnections if self.reader.listener else None,
         )
 
     def _doubt(self) -> str:
@@ -283,9 +283,9 @@ class FinalRead:
             return why
         if not self._missing:
             return self._why_still_changing() if self._values.behind else ""
-        if reader._listener:
+        if reader.listener:
             last_ns = max(one.at_ns for one in self._expected if not self.snapshot.has(one))
-            return reader._listener.why_missed(last_ns - _REORDERED_NS)
+            return reader.listener.why_missed(last_ns - _REORDERED_NS)
         if why := reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
             return why
         if why := self._why_still_changing() or self._why_cut_off():
@@ -347,7 +347,7 @@ class LedgerFinalReader(FinalReader):
             follows = ledger.follows.name if ledger.follows else None
             LedgerLog(self._log, name).declare(within_s=ledger.within_s, follows=follows)
         LedgerFinalReader._open_log = self._log
-        self._listeners = [one._listener for one in self._readers.values() if one._listener]
+        self._listeners = [one.listener for one in self._readers.values() if one.listener]
         gevent.joinall([gevent.spawn(one.wait_until_connected) for one in self._listeners])
         self._proof = Proof(phase, list(self._readers.values()), self._log)
 
@@ -378,7 +378,7 @@ class LedgerFinalReader(FinalReader):
             listener.note_faults(faults)
         faults_ns = [fault.effect_ns for fault in faults if fault.effect_ns is not None]
         origins = {reader.origin for reader in self._readers.values()}
-        with_values = {name for name in origins if self.ledgers[name]._has_values}
+        with_values = {name for name in origins if self.ledgers[name].has_values}
         writes, expected = writes_and_expectations(run, origins, with_values)
         reads: dict[str, FinalRead] = {}
         prefixes = own_prefixes(writes)

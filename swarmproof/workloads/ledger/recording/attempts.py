@@ -66,11 +66,11 @@ class Attempt:
     #: It stands for whatever the client named by `path` has done.
     is_unobserved: bool = False
     #: The script called `failure()` on its response.
-    _is_rejected: bool = False
+    is_rejected: bool = False
     #: A gRPC call that is still running, or that the script has left before its status.
-    _is_open: bool = False
+    is_open: bool = False
     #: The body of a response that our client reads as it arrives.
-    _stream: Any = field(default=None, repr=False)
+    stream: Any = field(default=None, repr=False)
 
     def note_cut(self) -> None:
         """The response broke off. A streaming server sends its status before it does the work, but 201 means done."""

@@ -60,7 +60,7 @@ class Scope:
         attempt.path, attempt.stated, attempt.peer = outcome.name, outcome, outcome.peer
         attempt.is_http, attempt.reported = False, True
         attempt.unsent = outcome.delivery is Delivery.NOT_SENT
-        attempt._is_open = outcome.delivery is Delivery.ONE_WAY
+        attempt.is_open = outcome.delivery is Delivery.ONE_WAY
         attempt.failed = not (outcome.answer is Answer.REPLY and outcome.is_accepted)
         self.add_body(attempt, outcome.request)
 

@@ -44,6 +44,6 @@ class Edit(Write):
         log.end_edit(self._number, self._ref, self._values, status, request, may_repeat=status == OK and any(is_open))
 
     def _retract(self) -> None:
-        self._usual.unobserved = OTHER_THREAD
+        self.usual.unobserved = OTHER_THREAD
         if log := self._writer.log:
             log._retract(self._ref, UNOBSERVED_EDIT)

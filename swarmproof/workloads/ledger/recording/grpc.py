@@ -42,7 +42,7 @@ class _CallObserver:
         self._scope = Scope(list(scope.blocks) if scope else [])
         self._attempt = scope.begin(GRPC, method.path) if scope else None
         if self._attempt is not None:
-            self._attempt._is_open = True
+            self._attempt.is_open = True
 
     def on_request(self, message: bytes) -> None:
         if self._attempt is not None:
@@ -54,10 +54,10 @@ class _CallObserver:
     def on_end(self, rpc: Rpc) -> None:
         if (attempt := self._attempt) is None:
             return
-        attempt._is_open = type(rpc.failure) is Cancelled
+        attempt.is_open = type(rpc.failure) is Cancelled
         if rpc.failure is None or isinstance(rpc.failure, BadStatus):
             attempt.status = GRPC_OK + status_of(rpc.failure)[0]
-            attempt.peer = peer_of(rpc.connection._sock)
+            attempt.peer = peer_of(rpc.connection.sock)
         else:
             attempt.unsent = not rpc.may_be_applied
 
@@ -79,25 +79,27 @@ class _ReadAccounts(Accounts):
         if client.retry_until:  # an invariant is not run again after an error
             rpc.waits_for_ready = True
         rpc.run()
-        client._note_grpc_call(writes=_writes(method), streams=False)
+        client.note_grpc_call(writes=_writes(method), streams=False)
         code, details = status_of(rpc.failure)
         is_absent = code is Code.NOT_FOUND and not rpc.received_bytes
         if not (code is Code.OK or is_absent or rpc.is_expected or isinstance(rpc.failure, Cancelled)):
             client.error = ReadError(f"{method.path} failed: {code.name}: {details}", _LIKE_HTTP.get(code, 0))
 
     def life_of(self, rpc: Rpc) -> None:
-        self._client._note_grpc_call(writes=False, streams=True)
+        self._client.note_grpc_call(writes=False, streams=True)
 
 
 def read_channel(client: ReadClient, environment: Any, host: str | None) -> "Channel":
     """Return a channel with the TLS settings of the users of that host. Raises BrokenReader."""
     users = [one for one in environment.user_classes if issubclass(one, GrpcUser)]
-    hosts = {one._host_text(environment) for one in users} or {environment.host or ""}
+    hosts = {one.resolved_host_text(environment) for one in users} or {environment.host or ""}
     if host and host.startswith("grpc"):
         hosts = {host}
     if len(hosts) > 1 or not (text := hosts.pop()).startswith("grpc"):
         raise BrokenReader('client.channel: the users have no single gRPC host; pass host="grpc://name:port"')
-    settings = next((one for one in users if one._host_text(environment) == text), users[0] if users else GrpcUser)
+    settings = next(
+        (one for one in users if one.resolved_host_text(environment) == text), users[0] if users else GrpcUser
+    )
     try:
         server = server_of(settings, parse_host(text), environment.parsed_options, STALL_S)
         return channel_class()(server, _ReadAccounts(client))

@@ -245,7 +245,7 @@ def _exchanges(owner: Any) -> None:
         head, _, body = data.partition(b"\r\n\r\n")
         attempt = scope.begin(method, url, head)
         scope.add_body(attempt, body)
-        attempt.peer = peer_of(self._sock)
+        attempt.peer = peer_of(self.sock)
         try:
             with _covering(scope):
                 answer = original(self, request_id, data, call)
@@ -253,7 +253,7 @@ def _exchanges(owner: Any) -> None:
             attempt.unsent = True
             raise
         attempt.status, attempt.location = answer.head.status, answer.head.location
-        attempt._stream = answer.stream
+        attempt.stream = answer.stream
         _note_graphql_errors(scope, lambda: answer.body)
         return answer
 
@@ -313,7 +313,7 @@ def _caught_responses(owner: Any) -> None:
         result = script_result(response)
         if result is False or (result is None and kind is not None):
             for attempt in chain:
-                attempt.failed, attempt._is_rejected = True, result is False
+                attempt.failed, attempt.is_rejected = True, result is False
         scope.is_reporting = True
         try:
             return call()

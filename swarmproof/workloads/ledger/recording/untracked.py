@@ -54,7 +54,7 @@ def untracked(
 def _blocks(ledger: LedgerHistory) -> Iterator[tuple[str, str]]:
     """Yield the description and kind of each block."""
     yield from ((text, WRITE) for text in ledger.writes.requests if text)
-    steps = ledger._resource.all_steps if ledger._resource else ledger._steps
+    steps = ledger.resource.all_steps if ledger.resource else ledger.steps
     yield from ((step.request, step.kind) for step in steps if step.kind != SAW)
 
 

@@ -125,9 +125,9 @@ class Writer:
         """None once its test has ended: Locust does not stop the greenlets that tasks have spawned."""
         return LedgerLog(self._events, self.name) if self._events and self.is_current else None
 
-    def _declare_edits(self, *, reads_may_be_stale: bool) -> None:
+    def declare_edits(self, *, reads_may_be_stale: bool) -> None:
         if not self._has_edits and (log := self.log):
-            log._declare_edits(reads_may_be_stale=reads_may_be_stale)
+            log.declare_edits(reads_may_be_stale=reads_may_be_stale)
         self._has_edits = True
 
     def new_ref(self, given: object) -> str:
@@ -181,7 +181,7 @@ class Write:
     def __init__(self, writer: Writer, given: object, place: Hashable, values: Values | None = None) -> None:
         self._writer, self._statuses, self._values = writer, writer.statuses, values
         self._ref = self._key(given)
-        self._usual = writer.usual[place, len(self._ref) >= MIN_SEARCHED_LENGTH]
+        self.usual = writer.usual[place, len(self._ref) >= MIN_SEARCHED_LENGTH]
         self._id: str | None = None
         self._override: str | None = None
         self._block: Block | None = None
@@ -220,7 +220,7 @@ class Write:
         self._number = self._log_begin(log, getattr(getcurrent(), "minimal_ident", 0)) if log else 0
         self._block = Block(self._ref)
         self._packages = imported_packages()
-        usual = self._usual
+        usual = self.usual
         self._is_watched = bool(usual.unobserved) or usual.blocks < WATCHED_BLOCKS
         if self._is_watched:
             self._block.watch()
@@ -237,7 +237,7 @@ class Write:
         self._note_unobserved(block, kind)
         block.close()
         for attempt in block.attempts:
-            if attempt._stream is not None and attempt._stream.failure is not None:
+            if attempt.stream is not None and attempt.stream.failure is not None:
                 attempt.note_cut()
         block.attempts = join_hops(block.attempts)
         writing = self._writing(block)
@@ -245,10 +245,10 @@ class Write:
             bool(block.attempts) and not writing and all(map(self._statuses.acknowledges, block.attempts))
         )
         status = self._override or self._outcome(block, writing, kind)
-        self._usual.blocks += 1
-        self._usual.has_sent |= block.has_sent
-        self._usual.has_acknowledged |= status == OK
-        if status == OK and self._is_watched and not (block.attempts or self._usual.has_sent or self._override):
+        self.usual.blocks += 1
+        self.usual.has_sent |= block.has_sent
+        self.usual.has_acknowledged |= status == OK
+        if status == OK and self._is_watched and not (block.attempts or self.usual.has_sent or self._override):
             block.on_late_request = self._retract
             block.watch()
         parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
@@ -275,7 +275,7 @@ class Write:
         if self._block is None:
             raise RuntimeError(f"Ledger({self._writer.name!r}): set the outcome of a write inside its with-block")
         self._override = status
-        self._usual.overrides = True
+        self.usual.overrides = True
 
     def _note_unobserved(self, block: Block, raised: type[BaseException] | None) -> None:
         """Add an attempt for each client that has left only indirect signs."""
@@ -284,7 +284,7 @@ class Write:
         if not any(self._ref in one.refs for one in block.attempts):
             for package in imported_packages() - self._packages:  # first imported in this block, so it was not watched
                 note_use(scope, package)
-        usual = self._usual
+        usual = self.usual
         if block.attempts or raised or usual.evidence:  # a block that does less than usual is indeterminate anyway
             return
         if block.http_package:
@@ -295,7 +295,7 @@ class Write:
             scope.note_unobserved(OTHER_THREAD)
 
     def _retract(self) -> None:
-        self._usual.unobserved = OTHER_THREAD
+        self.usual.unobserved = OTHER_THREAD
         if log := self._writer.log:
             log._retract(self._ref)
 
@@ -312,7 +312,7 @@ class Write:
         writing = writing_attempts(block.attempts, self._ref)
         for one in () if writing else block.attempts:
             if one.method == GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
-                return [Attempt("", one.path, one.depth, {self._ref}, _is_open=True)]
+                return [Attempt("", one.path, one.depth, {self._ref}, is_open=True)]
         own = [one for one in writing if one.depth <= block.depth]
         if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
             return own
@@ -320,7 +320,7 @@ class Write:
 
     def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
         is_stopped, statuses = raised is GreenletExit, self._statuses
-        if raised is None and any(one.is_unobserved or one._is_open for one in writing):
+        if raised is None and any(one.is_unobserved or one.is_open for one in writing):
             return UNOBSERVED
         if raised is None and self._has_only_read:
             return ONLY_READS
@@ -335,7 +335,7 @@ class Write:
             return REFUSED_LAST
         if is_stopped:
             return STOPPED
-        if any(one._is_rejected and one.status == 200 and not one.previous_hop for one in writing):
+        if any(one.is_rejected and one.status == 200 and not one.previous_hop for one in writing):
             return DECLINED
         return CONFIRMED if self._may_be_confirmed(writing, raised) else ""
 
@@ -345,7 +345,7 @@ class Write:
         if any(map(statuses.is_refusal, writing)):
             return False
         # Unlike a 200, these statuses cannot wrap an error.
-        if any(one._is_rejected and one.status in (201, 204) for one in writing):
+        if any(one.is_rejected and one.status in (201, 204) for one in writing):
             return True
         if outcome(writing, statuses) == OK:
             return raised is not None and self._identifies(writing) and writing[-1].has_result
@@ -369,7 +369,7 @@ class Write:
         return int(any(one.is_http or not one.failed for one in observed))
 
     def _outcome(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> str:
-        self._usual.evidence = max(self._usual.evidence, self._evidence(writing))
+        self.usual.evidence = max(self.usual.evidence, self._evidence(writing))
         if observe_imported_clients() != self._unobserved:  # a client was first imported in this block
             return INFO
         status = outcome(writing, self._statuses) if block.attempts else OK
@@ -384,7 +384,7 @@ class Write:
 
     def _is_complete(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
         """Whether a block without a failed step has also made all its steps and accepted their responses."""
-        usual, identified = self._usual, self._identifies(writing)
+        usual, identified = self.usual, self._identifies(writing)
         if self._evidence(writing) < usual.evidence:  # such as a `return` between the login and the write
             return False
         steps = len({(one.method, one.path) for one in writing})
@@ -414,7 +414,7 @@ class Write:
             if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
                 continue
             if attempt.is_unobserved:
-                self._usual.unobserved = attempt.path
+                self.usual.unobserved = attempt.path
                 writer.warn(
                     f"a block used {attempt.path}, whose response swarmproof cannot see, so it is indeterminate; "
                     "check the response in the block, and call ref.acknowledge() or ref.unknown()"

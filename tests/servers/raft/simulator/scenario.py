@@ -112,13 +112,13 @@ class Scenario(Cluster):
     def disconnect(self, *nodes: SimNode | int) -> None:
         """Unplug these nodes: they hear nobody and nobody hears them."""
         self._away |= {node if isinstance(node, int) else node.node_id for node in nodes}
-        self._cut()
+        self.cut()
 
     def connect(self, *nodes: SimNode | int) -> None:
         self._away -= {node if isinstance(node, int) else node.node_id for node in nodes}
-        self._cut()
+        self.cut()
 
-    def _cut(self) -> None:
+    def cut(self) -> None:
         self.network.heal()
         for number in self._away:
             self.network.isolate(number, [other for other in self.nodes if other != number])
