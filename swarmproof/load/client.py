@@ -383,9 +383,11 @@ class Client(BaseClient):
         self.connector.open()
 
     def open_for_engine(self) -> None:
+        """Internal: call the `_open` hook for the engine."""
         self._open()
 
     def encode_for_engine(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
+        """Internal: call the `_encode` hook for the engine."""
         return self._encode(request_id, request)
 
     def check_for_engine(self, request_id: Any, name: str, reply: Any, expected: Any) -> RequestFailure | None:

@@ -108,6 +108,7 @@ class ProtocolUser(User):
 
     @classmethod
     def resolved_host_text(cls, environment: Any) -> str:
+        """Internal: return the host that this user connects to, as text."""
         given = getattr(environment.parsed_options, cls.host_option, "") if cls.host_option else environment.host
         return given or cls.host or ""
 

@@ -142,6 +142,7 @@ class Ledger:
             raise type(error)(f"{self!r}: {error}") from None
 
     def writer_for(self, call: str, *, is_edit: bool) -> Writer:
+        """Internal: return the writer that records into this ledger."""
         if self.follows is not None:
             raise TypeError(f"{self!r} has no writes of its own; call {call}() on {self.follows!r}, which it follows")
         if self._writer is None or not self._writer.is_current:
