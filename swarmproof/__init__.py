@@ -92,7 +92,7 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.messages import WebSocketMessagesUser
     from swarmproof.users.websocket.rpc import WebSocketRpcUser
     from swarmproof.users.websocket.tools import WebSocketToolsUser
-    from swarmproof.workloads.ledger.invariant_checks.invariants import invariant
+    from swarmproof.workloads.invariants.invariant import invariant
     from swarmproof.workloads.ledger.ledger import Ledger
     from swarmproof.workloads.resources.resource import Resource
 
@@ -192,7 +192,7 @@ _HOMES = {
     "WebSocketRpcUser": "users.websocket.rpc",
     "WebSocketToolsUser": "users.websocket.tools",
     "check_history": "judge",
-    "invariant": "workloads.ledger.invariant_checks.invariants",
+    "invariant": "workloads.invariants.invariant",
     "read_jsonl": "records.histories.jsonl",
 }
 

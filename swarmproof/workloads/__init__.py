@@ -1,4 +1,4 @@
-"""The built-in workloads, ledgers and resources. Each folder has the operations of one, and their checker.
+"""The built-in workloads, ledgers, resources and invariants. Each has a folder.
 
 General code finds them through entry points, and never imports them.
 """

@@ -139,7 +139,7 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("records.run.invariants", "HELD INVARIANTS UNDECIDED VIOLATED"),
     },
     "load.fleet.final_reading.phase": {"AUDITORS": ":READERS", "Audit": ":FinalReadPhase", "Auditor": ":FinalReader"},
-    "workloads.ledger.invariant_checks.invariants": {"InvariantAuditor": ":InvariantFinalReader"},
+    "workloads.invariants.invariant": {"InvariantAuditor": ":InvariantFinalReader"},
     "workloads.ledger.readers.reading": {"LedgerAuditor": ":LedgerFinalReader"},
     "running.reads.read_back": _in(
         "compat.aliases.final_reads", "READ_WITHIN_S REPLY_WITHIN_S RETRY_AFTER_S keys_of read_everything"
@@ -278,7 +278,7 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.preconditions": {"check_live": _BOARD},
     "running.building": {"build_targets": {"around": "context"}},
     "load.fleet.final_reading.phase": {"FinalReader.__init__": {"audit": "phase"}},
-    "workloads.ledger.invariant_checks.invariants": {"InvariantFinalReader.__init__": {"audit": "phase"}},
+    "workloads.invariants.invariant": {"InvariantFinalReader.__init__": {"audit": "phase"}},
     "workloads.ledger.readers.reading": {"LedgerFinalReader.__init__": {"audit": "phase"}},
     "workloads.ledger.readers.proof": {"Proof.__init__": {"audit": "phase"}},
     "load.fleet.startup.locustfile": {"apply_plan": {"told": "context"}},

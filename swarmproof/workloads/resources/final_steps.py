@@ -13,7 +13,7 @@ from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import digest_of, token_of
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
-from swarmproof.workloads.ledger.invariant_checks.invariants import InvariantFinalReader
+from swarmproof.workloads.invariants.invariant import InvariantFinalReader
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader
 from swarmproof.workloads.resources.api import Api

@@ -9,7 +9,7 @@ from locust import HttpUser
 from swarmproof import JsonRpcUser
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.run.invariants import HELD, UNDECIDED, VIOLATED
-from swarmproof.workloads.ledger.invariant_checks.invariants import Invariant, evaluate
+from swarmproof.workloads.invariants.invariant import Invariant, evaluate
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 from swarmproof.workloads.ledger.readers.reader import check_codes
 from swarmproof.workloads.ledger.recording.attempts import Statuses, outcome, writing_attempts

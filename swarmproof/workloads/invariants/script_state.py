@@ -28,7 +28,7 @@ from uuid import UUID
 
 from gevent.event import Event
 
-from swarmproof.workloads.ledger.invariant_checks.library_state import LibraryObjects, may_write
+from swarmproof.workloads.invariants.library_state import LibraryObjects, may_write
 
 #: A fingerprint covers so many objects, and the length of each container that it reaches.
 _MAX_OBJECTS: Final = 200_000
@@ -37,7 +37,7 @@ _PLAIN: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _VALUES: Final = (str, bytes, bytearray, Number, date, timedelta, UUID, itertools.count)
 #: Library classes that only hold data, in their attributes.
 _HOLDERS: Final = ("queue", "collections", "argparse", "types")
-_LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[3]))
+_LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[2]))
 _LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
 #: Builtins that reach outside the process, or code that is not searched.
 _UNSEEN_EFFECTS: Final = ("open", "exec", "eval", "globals", "__import__")

@@ -16,7 +16,7 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.workloads.ledger.invariant_checks.script_state import CONSUMED, data_variables, fingerprints
+from swarmproof.workloads.invariants.script_state import CONSUMED, data_variables, fingerprints
 
 logger = logging.getLogger(__name__)
 

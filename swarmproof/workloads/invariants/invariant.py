@@ -19,9 +19,9 @@ from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.run.invariants import BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records.run.run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
-from swarmproof.workloads.ledger.invariant_checks.invariant_client import InvariantClient
-from swarmproof.workloads.ledger.invariant_checks.script_state import fingerprints, has_other_effects
-from swarmproof.workloads.ledger.invariant_checks.worker_state import WorkerState
+from swarmproof.workloads.invariants.client import InvariantClient
+from swarmproof.workloads.invariants.script_state import fingerprints, has_other_effects
+from swarmproof.workloads.invariants.worker_state import WorkerState
 from swarmproof.workloads.ledger.readers.read_client import (
     RECOVERY_S,
     ReadError,

@@ -193,7 +193,7 @@ def _use_of(response: requests.Response) -> _Use | None:
 def _is_asserting(frame: FrameType | None) -> bool:
     """Return whether the script is evaluating an `assert`, or the result of the invariant itself."""
     is_result = False
-    while frame is not None and not str(frame.f_globals.get("__name__")).startswith("swarmproof.workloads.ledger."):
+    while frame is not None and not str(frame.f_globals.get("__name__")).startswith("swarmproof.workloads."):
         asserts, results = _deciding_lines(frame.f_code.co_filename)
         if frame.f_lineno in asserts:
             return True
