@@ -1,7 +1,7 @@
 """Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
 
-    declare  {"format": 1, "within_s": 30.0, "follows": "orders", "refused": [503]}; any process may repeat it
-    write    the ref, or [ref, id, attempts] once acknowledged; `error` describes the request and its response;
+    declare  {"format": 3, "within_s": 30.0, "follows": "orders", "refused": [503]}; any process may repeat it
+    write    the ref, or [ref, id, attempts] once acknowledged; `error` is its block's trace (`block_traces.py`);
              a fourth item is the entry's value (`entry_values.py`)
     change   [ref or id, value]; a third item, true, says that an earlier attempt may still take effect
     delete   the same, with null as the value
@@ -18,13 +18,16 @@ Refs and ids are recorded as text (`as_text`).
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records.histories.block_traces import PACKED_PREFIX, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.events import EventLog, RecordedEvent
+from swarmproof.records.histories.old_traces import parse_description
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.storage.formats import FORMAT_KEY, LEDGER_FORMAT
+from swarmproof.records.storage.formats import LEDGER_FORMAT
 
 LEDGER: Final = "ledger"
 DECLARE: Final = "declare"
@@ -77,9 +80,6 @@ ALTERED_ENTRIES: Final = "altered entries"
 UNDECIDED_WRITES: Final = "undecided writes"
 INDETERMINATE_WRITES: Final = "indeterminate writes"
 STALLED_LEDGER: Final = "stalled ledger"
-
-#: The last part of a write's description, if `ref.acknowledge()` was called.
-BY_SCRIPT: Final = "acknowledged by the script"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
@@ -153,6 +153,18 @@ def ref_and_id(event: RecordedEvent) -> tuple[str, str | None]:
     return (event.value, None) if isinstance(event.value, str) else (event.value[0], event.value[1])
 
 
+@lru_cache(maxsize=1024)
+def trace_of(stored: str | None) -> BlockTrace:
+    """Return the trace in the `error` of a write, change or deletion. Errors: HistoryError."""
+    text = str(stored or "")
+    return BlockTrace.unpack(text) if text.startswith(PACKED_PREFIX) else parse_description(text)
+
+
+def _packed(request: BlockTrace | str) -> str:
+    """Callers that were written for format 2 pass a description."""
+    return request[:MAX_REQUEST_LENGTH] if isinstance(request, str) else request.pack()
+
+
 class LedgerLog(NamedTuple):
     """Writes the events of one ledger."""
 
@@ -163,7 +175,7 @@ class LedgerLog(NamedTuple):
         self, *, within_s: float | None = None, follows: str | None = None, refused: Iterable[int] = ()
     ) -> None:
         listed = {"refused": statuses} if (statuses := sorted(refused)) else {}
-        self._note(DECLARE, {FORMAT_KEY: 1, "within_s": within_s, "follows": follows, **listed})
+        self._note(DECLARE, LEDGER_FORMAT.stamp({"within_s": within_s, "follows": follows, **listed}))
 
     def declare_edits(self, *, reads_may_be_stale: bool = False) -> None:
         """Call it before the first value, change or deletion."""
@@ -181,14 +193,14 @@ class LedgerLog(NamedTuple):
         *,
         server_id: str | None = None,
         attempts: int = 1,
-        request: str = "",
+        request: BlockTrace | str = "",
         cause: str = "",
         values: Values | None = None,
     ) -> None:
         """`status`: OK is acknowledged, FAIL refused, INFO indeterminate. `request` must hold no secret."""
         detail = None if server_id is None and attempts <= 1 else [ref, server_id, attempts]
         value = [*detail, values] if detail and values is not None else detail
-        self.log.complete(number, status, value=value, attempts=attempts, error=request[:MAX_REQUEST_LENGTH])
+        self.log.complete(number, status, value=value, attempts=attempts, error=_packed(request))
         # The history keeps no result of an unsuccessful event, and no end time of an indeterminate one.
         if status == INFO or (detail and status == FAIL):
             self._note(DETAIL, [ref, server_id, attempts, *([cause] if cause else [])])
@@ -198,10 +210,17 @@ class LedgerLog(NamedTuple):
         return self.log.invoke(client, LEDGER, DELETE if values is None else CHANGE, self.name, [key, values])
 
     def end_edit(
-        self, number: int, key: str, values: Values | None, status: str, request: str = "", *, may_repeat: bool = False
+        self,
+        number: int,
+        key: str,
+        values: Values | None,
+        status: str,
+        request: BlockTrace | str = "",
+        *,
+        may_repeat: bool = False,
     ) -> None:
         value = [key, values, True] if may_repeat else None
-        self.log.complete(number, status, value=value, error=request[:MAX_REQUEST_LENGTH])
+        self.log.complete(number, status, value=value, error=_packed(request))
 
     def saw(self, key: str, values: Values, age_ns: int | None, request: str = "") -> None:
         self._note(SAW, [key, values, age_ns, request[:MAX_REQUEST_LENGTH]])

@@ -60,8 +60,8 @@ FAULT_LOGS_FORMAT: Final = Format(1, "fault-logs/*.json")
 WRITERS_FORMAT: Final = Format(1, "writers/*.jsonl")
 OBSERVATIONS_FORMAT: Final = Format(1, "observations.jsonl")
 FILE_LIST_FORMAT: Final = Format(1, "records.json")
-#: In a ledger's `declare` event, so that an export keeps it. Only a ledger with values or deletions needs version 2.
-LEDGER_FORMAT: Final = Format(2)
+#: In a ledger's `declare` event, so that an export keeps it. Version 2 added values, and 3 typed attempts.
+LEDGER_FORMAT: Final = Format(3)
 #: In the first line of an export.
 EXPORT_FORMAT: Final = Format(1)
 #: The summary.json of `explore`, `shrink`, `capacity` and `--repeat`.

@@ -4,6 +4,7 @@ from array import array
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from sys import intern
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -11,6 +12,7 @@ import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import EventStream, Ints
+from swarmproof.records.histories.block_traces import BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import (
     CHANGE,
@@ -29,6 +31,7 @@ from swarmproof.records.histories.ledgers import (
     WRITE,
     Reading,
     as_text,
+    trace_of,
 )
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.records.storage.formats import LEDGER_FORMAT
@@ -42,7 +45,27 @@ REFUSED: Final = 2
 _OUTCOMES: Final = {OK: ACKNOWLEDGED, INFO: INDETERMINATE, FAIL: REFUSED}
 _STEPS: Final = {kind: kind for kind in (CHANGE, DELETE, SAW)}
 
-NOT_PROVED = "the reader was not proved"
+
+class ReadProblem(Enum):
+    """Why a ledger has no final read that can be trusted."""
+
+    PROOF_FAILED = auto()
+    NOT_PROVED = auto()
+    NOT_READ = auto()
+    READ_FAILED = auto()
+    INCOMPLETE = auto()
+    #: Absence from its result proves nothing (`Reading.doubt`).
+    DOUBTFUL = auto()
+
+    def describe(self, detail: str, subject: str = "the reader") -> str:
+        return {
+            ReadProblem.PROOF_FAILED: f"{subject} was not proved: {detail or 'the proof did not finish'}",
+            ReadProblem.NOT_PROVED: f"{subject} was not proved on an acknowledged write",
+            ReadProblem.NOT_READ: "there was no final read",
+            ReadProblem.READ_FAILED: f"the final read failed: {detail or 'it did not finish'}",
+            ReadProblem.INCOMPLETE: "the record of the final read is incomplete",
+            ReadProblem.DOUBTFUL: detail,
+        }[self]
 
 
 class Step(NamedTuple):
@@ -57,9 +80,14 @@ class Step(NamedTuple):
     #: `LARGEST` if it is indeterminate.
     return_ns: int
     outcome: int
-    request: str
+    #: The packed `trace` or, of a read, the name of its request.
+    source: str
     #: It was retried, and an earlier attempt may still take effect.
     may_repeat: bool = False
+
+    @property
+    def trace(self) -> BlockTrace:
+        return trace_of(None if self.kind in (SAW, READ) else self.source)
 
 
 #: Makes a `Step` of a tuple with all its fields, in a third of the time.
@@ -70,6 +98,7 @@ new_tuple: Final = tuple.__new__
 class Writes:
     refs: list[str] = field(default_factory=list)
     ids: list[str | None] = field(default_factory=list)
+    #: Packed; see `trace`.
     requests: list[str | None] = field(default_factory=list)
     outcomes: bytearray = field(default_factory=bytearray)
     call_ns: "array[int]" = field(default_factory=lambda: array("q"))
@@ -87,6 +116,9 @@ class Writes:
     field_values: dict[int, Values] = field(default_factory=dict)
     #: By ref or id, a moment within each write or edit whose connection lacked the requests of `on_start`.
     without_setup: dict[str, list[int]] = field(default_factory=dict)
+
+    def trace(self, row: int) -> BlockTrace:
+        return trace_of(self.requests[row])
 
     def ends(self) -> Ints:
         """When the client stopped waiting for each; `LARGEST` if it never did."""
@@ -118,7 +150,7 @@ class LedgerHistory:
     within_s: float | None = None
     follows: str | None = None
     read: FinalRead | None = None
-    #: Why the read is missing or cannot be trusted.
+    #: `read_problem` as a sentence.
     problem: str = ""
     #: The changes, the deletions and what was passed to `saw`.
     steps: list[Step] = field(default_factory=list)
@@ -126,6 +158,13 @@ class LedgerHistory:
     #: The statuses that its `refused` lists.
     _refused: list[int] = field(default_factory=list)
     resource: "ResourceFacts | None" = None
+    read_problem: ReadProblem | None = None
+    #: What the reader reported about it.
+    problem_detail: str = ""
+
+    def set_problem(self, problem: ReadProblem, detail: str | None = None) -> None:
+        self.read_problem, self.problem_detail = problem, str(detail or "")
+        self.problem = problem.describe(self.problem_detail)
 
 
 def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
@@ -200,17 +239,19 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
     proofs, reads = by_kind[PROOF], by_kind[READ]
     is_proved = any(proof.status == OK for proof in proofs)
     if proofs and not is_proved:
-        ledger.problem = f"{NOT_PROVED}: {proofs[-1].error or 'the proof did not finish'}"
+        ledger.set_problem(ReadProblem.PROOF_FAILED, proofs[-1].error)
     elif not reads:
-        ledger.problem = "there was no final read"
+        ledger.set_problem(ReadProblem.NOT_READ)
     elif reads[-1].status != OK:
-        ledger.problem = f"the final read failed: {reads[-1].error or 'it did not finish'}"
+        ledger.set_problem(ReadProblem.READ_FAILED, reads[-1].error)
     elif not is_proved:
-        ledger.problem = f"{NOT_PROVED} on an acknowledged write"
+        ledger.set_problem(ReadProblem.NOT_PROVED)
     elif read := _final_read(reads[-1], by_kind[FOUND] + by_kind[VALUES]):
-        ledger.read, ledger.problem = read, str(read.how.doubt)
+        ledger.read = read
+        if read.how.doubt:
+            ledger.set_problem(ReadProblem.DOUBTFUL, read.how.doubt)
     else:
-        ledger.problem = "the record of the final read is incomplete"
+        ledger.set_problem(ReadProblem.INCOMPLETE)
     if by_kind[RESOURCE]:
         from swarmproof.workloads.ledger.checking.resource_history import narrow  # it imports this module
 

@@ -12,12 +12,13 @@ from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so 
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.protocols.grpc import Code
 from swarmproof.records.durations import parse_duration_s
+from swarmproof.records.histories.block_traces import GRPC_OK, status_name
 from swarmproof.records.histories.entry_values import Values, values_of
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, check_user_class
 from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register
-from swarmproof.workloads.ledger.recording.attempts import GRPC_OK, Statuses, status_name
+from swarmproof.workloads.ledger.recording.attempts import Statuses
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.observers import observe_from_test_start
 from swarmproof.workloads.ledger.recording.write import Write, Writer, key_text

@@ -137,13 +137,16 @@ def test_a_block_that_skips_a_step_is_not_accused(
         ("/orders/7", ["/orders/1", "/orders/2"], "invalid"),
         ("/orders/new", ["/orders/1", "/orders/2"], "unknown"),
         ("/login", ["/login"], "invalid"),
-        ("/fig", ["/ash", "/elm", "/oak", "/yew"], "invalid"),
+        ("/t/fig", ["/t/ash", "/t/elm", "/t/oak", "/t/yew"], "invalid"),
+        ("/t/entrer /t/entrer", ["/t/ash", "/t/elm", "/t/oak", "/t/yew"], "unknown"),
+        ("/fig /fir /box /bay", ["/ash", "/elm", "/oak", "/yew"], "invalid"),
+        ("/connexion", ["/ash", "/elm", "/oak", "/yew"], "unknown"),
         ("/login", ["/ash", "/elm", "/oak", "/yew"], "unknown"),
     ],
 )
 def test_a_redirect_elsewhere_is_not_accused(tmp_path: Path, missing: str, stored: list[str], expected: str) -> None:
     shop: Any = Shop(tmp_path)
-    for ref, path in zip("mabcd", [missing, *stored], strict=False):
+    for ref, path in zip("abcdefgh", [*stored, *missing.split()], strict=False):
         shop.write(ref, request=f"POST /form -> 302 to {path}")
     shop.read("abcd"[: len(stored)])
     assert result(shop)[0] == expected

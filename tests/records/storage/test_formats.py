@@ -105,7 +105,7 @@ def test_the_header_of_an_export_has_a_version(run: RunDirectory, tmp_path: Path
             check(new)
 
 
-@pytest.mark.parametrize("declared", [None, {}, {"format": 3}], ids=["written", "without", "newer"])
+@pytest.mark.parametrize("declared", [None, {}, {"format": 4}], ids=["written", "without", "newer"])
 def test_a_ledger_has_a_version_that_its_export_keeps(tmp_path: Path, declared: dict[str, int] | None) -> None:
     run, file = RunDirectory.create(tmp_path, "ledger"), tmp_path / "history.jsonl"
     run.events_dir.mkdir()
@@ -119,15 +119,15 @@ def test_a_ledger_has_a_version_that_its_export_keeps(tmp_path: Path, declared: 
     ledger.end_read(ledger.begin_read(), ["a"], Reading())
     ledger.log.close()
     if declared:
-        with pytest.raises(HistoryError, match="has format 3"):
+        with pytest.raises(HistoryError, match="has format 4"):
             judge(run)
         return
     export(run.path, file)
     assert judge(run).check("ledger orders").verdict == judge_file(file).check("ledger orders").verdict == VALID
     if declared is None:
         header, *events = file.read_text().splitlines(keepends=True)
-        file.write_text(header + "".join(events).replace('"format":1', '"format":3'))
-        with pytest.raises(HistoryError, match="has format 3"):
+        file.write_text(header + "".join(events).replace('"format":3', '"format":4'))
+        with pytest.raises(HistoryError, match="has format 4"):
             judge_file(file)
 
 

@@ -327,6 +327,7 @@ def misuse():
 def main(directory):
     from swarmproof import Ledger
     from swarmproof.records.histories.events import read_events
+    from swarmproof.records.histories.ledgers import trace_of
     from swarmproof.records.recorder import recorder
     from swarmproof.records.run_directory import RunDirectory
     from swarmproof.workloads.ledger.recording.blocks import SCOPES
@@ -346,7 +347,7 @@ def main(directory):
     recorder.stop()
     for event in sorted(read_events(RunDirectory(directory)), key=lambda event: event.call_ns):
         if event.what == "write":
-            results[event.key]["writes"].append(event._asdict())
+            results[event.key]["writes"].append(event._asdict() | {"error": str(trace_of(event.error))})
         elif event.what == "detail":
             results[event.key]["causes"] += event.value[3:]
     json.dump(results | {"misuse": list(misuse()), "scopes": len(SCOPES)}, sys.stdout)

@@ -50,13 +50,12 @@ from swarmproof.workloads.ledger.checking.value_check import CAME_BACK, LOST_EDI
 from swarmproof.workloads.ledger.history import (
     ACKNOWLEDGED,
     INDETERMINATE,
-    NOT_PROVED,
     LedgerHistory,
+    ReadProblem,
     Step,
     Writes,
     ledgers_in,
 )
-from swarmproof.workloads.ledger.recording.attempts import had_success
 
 
 class LedgerChecker(Checker):
@@ -97,11 +96,11 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
 
 def _problem_of(ledger: LedgerHistory, asked: Asked) -> str:
     """A correct reader finds nothing if the run has separated the folder that it reads from the one that is written."""
-    if not (asked.split_folders and ledger.problem.startswith(f"{NOT_PROVED}: ")):
+    if not (asked.split_folders and ledger.read_problem is ReadProblem.PROOF_FAILED):
         return ledger.problem
     return (
-        f"{NOT_PROVED}, possibly because swarmproof split a folder: {asked.split_folders[0]}; "
-        f"mount the outer folder in both services; otherwise{ledger.problem.removeprefix(NOT_PROVED)}"
+        f"the reader was not proved, possibly because swarmproof split a folder: {asked.split_folders[0]}; "
+        f"mount the outer folder in both services; otherwise: {ledger.problem_detail}"
     )
 
 
@@ -349,10 +348,10 @@ class _Audit:
         if only_read := next((ref for ref, cause in self.writes.causes.items() if cause == ONLY_READS), None):
             return (
                 f"no write was acknowledged ({counts}): a request such as GET counts as a read, and the block had no "
-                f"other ({self.writes.requests[self.writes.refs.index(only_read)]}); if it writes, check the response "
+                f"other ({self.writes.trace(self.writes.refs.index(only_read))}); if it writes, check the response "
                 "in the block and call ref.acknowledge()"
             )
-        example = next(filter(None, self.writes.requests), "")
+        example = next(filter(None, (str(self.writes.trace(row)) for row in range(len(self.writes.refs)))), "")
         return f"no write was acknowledged ({counts}){f', for example {example}' if example else ''}"
 
     def _why_valid(self, facts: Mapping[str, Any]) -> str:
@@ -405,8 +404,8 @@ class _Audit:
             reuse = ", and whether one reused the id of a lost write" if by_own_id and not read.stored else ""
             yield f"{plural(unseen, 'unacknowledged write')} of {name} without an id{reuse}"
         absent = [] if self.gap else counted.absent_indeterminate.tolist()
-        requests = () if self.ledger.follows else (self.writes.requests[row] or "" for row in absent)
-        if partial := list(filter(had_success, requests)):
+        traces = () if self.ledger.follows else map(self.writes.trace, absent)
+        if partial := [trace for trace in traces if any(attempt.is_success for attempt in trace.attempts)]:
             yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
         if (
             self.ledger.follows

@@ -1,6 +1,7 @@
 """Finds the writes whose outcome only the script could know, so that neither their absence nor presence is judged."""
 
 import re
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
@@ -9,27 +10,23 @@ import numpy as np
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import plural
+from swarmproof.records.histories.block_traces import BlockTrace
 from swarmproof.records.histories.ledgers import (
     AMBIGUOUS,
-    BY_SCRIPT,
     CONFIRMED,
     CONTRADICTED,
     PARTIAL,
     REFUSED_LAST,
     UNOBSERVED,
+    trace_of,
 )
 from swarmproof.workloads.ledger.checking.indeterminate import outside_faults
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.history import Writes
-from swarmproof.workloads.ledger.recording.attempts import LOGIN
 
 #: The parts of a path that may be ids.
 _IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
-_RESULTS: Final = re.compile(r" -> [^;]*")
-_CREATED: Final = re.compile(r"(?:->|,) 201\b")
-_MULTI_STATUS: Final = re.compile(r"(?:->|,) 207(?:;|$)")
-_DESTINATION: Final = re.compile(r"(?:->|,) 30\d to ([^;,]*)(?:;|$)")
-#: Stored writes that were redirected to more kinds of path than this have names in them, so none is unusual.
+#: If writes are redirected to more kinds of path than this, the paths have the names of their entries in them.
 _MAX_DESTINATIONS: Final = 3
 
 #: By cause, why only the script can know whether a write was acknowledged, and what it should do.
@@ -56,7 +53,7 @@ _UNDECIDED: Final = {
     ),
 }
 
-_Test = Callable[[str], bool]
+_Test = Callable[[BlockTrace], bool]
 
 
 def why_undecided(writes: Writes, counted: Tally, asked: Asked) -> str:
@@ -72,7 +69,7 @@ def why_undecided(writes: Writes, counted: Tally, asked: Asked) -> str:
         return ""
     cause, remedy = _UNDECIDED[CONTRADICTED]
     what = plural(len(rows), "existing write")
-    return f"{what} may have been refused: {cause} ({writes.requests[rows[0]]}); {remedy}"
+    return f"{what} may have been refused: {cause} ({writes.trace(rows[0])}); {remedy}"
 
 
 def undecided_among(writes: Writes, rows: Iterable[int], asked: Asked) -> tuple[int, str]:
@@ -85,18 +82,18 @@ def undecided_among(writes: Writes, rows: Iterable[int], asked: Asked) -> tuple[
     if not undecided:
         return 0, ""
     cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]
-    request = writes.requests[undecided[0]] or "its request was sent after the block had ended"
+    request = str(writes.trace(undecided[0])) or "its request was sent after the block had ended"
     return len(undecided), f"{cause} ({request}); {remedy}"
 
 
 def _doubtful_losses(writes: Writes, is_lost: Bools, is_found: Bools) -> tuple[list[int], str]:
     """Return the missing writes whose acknowledgement may have been none, and the cause and remedy of the first."""
-    lost = [(row, writes.requests[row] or "") for row in np.flatnonzero(is_lost).tolist()]
+    lost = [(row, writes.trace(row)) for row in np.flatnonzero(is_lost).tolist()]
     # A 201 shows that the steps did write, and so does the script's word.
-    lost = [(row, text) for row, text in lost if not _CREATED.search(text) and BY_SCRIPT not in text]
+    lost = [(row, trace) for row, trace in lost if 201 not in trace.statuses and not trace.by_script]
     if not lost:
         return [], ""
-    stored = {writes.requests[row] or "" for row in np.flatnonzero(is_found).tolist()}
+    stored = list(map(trace_of, {writes.requests[row] for row in np.flatnonzero(is_found).tolist()}))
     doubts: Sequence[tuple[_Test, str, str]] = (
         (
             _was_left_early(stored),
@@ -104,40 +101,48 @@ def _doubtful_losses(writes: Writes, is_lost: Bools, is_found: Bools) -> tuple[l
             "call ref.refuse() when leaving it without writing, or else ref.acknowledge()",
         ),
         (
-            _was_sent_elsewhere(stored),
+            _was_sent_elsewhere(stored, [trace for _, trace in lost]),
             "it was redirected to another page than those that were stored",
             "check the page in the block, and call ref.acknowledge() or ref.unknown()",
         ),
         (
-            lambda text: _MULTI_STATUS.search(text) is not None,
+            lambda trace: any(attempt.status == 207 for attempt in trace.last_tries),
             "status 207 can hold a failure",
             "check its parts in the block, and call ref.acknowledge() or ref.unknown()",
         ),
     )
     rows, why = [], ""
-    for row, text in lost:
-        if doubt := next((one for one in doubts if one[0](text)), None):
+    for row, trace in lost:
+        if doubt := next((one for one in doubts if one[0](trace)), None):
             rows.append(row)
-            why = why or f"{doubt[1]} ({text}); {doubt[2]}"
+            why = why or f"{doubt[1]} ({trace}); {doubt[2]}"
     return rows, why
 
 
-def _was_left_early(stored: Collection[str]) -> _Test:
-    complete = {_steps(text) for text in stored if BY_SCRIPT not in text}
+def _was_left_early(stored: Collection[BlockTrace]) -> _Test:
+    complete = {_steps(trace) for trace in stored if not trace.by_script}
     beginnings = {steps[:count] for steps in complete for count in range(1, len(steps))} - complete
-    return lambda text: _steps(text) in beginnings
+    return lambda trace: _steps(trace) in beginnings
 
 
-def _steps(description: str) -> tuple[str, ...]:
-    return tuple(_IDS.sub("", _RESULTS.sub("", part)) for part in description.split("; ") if " -> " in part)
+def _steps(trace: BlockTrace) -> tuple[tuple[str, str], ...]:
+    return tuple((attempt.method, _IDS.sub("", attempt.path)) for attempt in trace.last_tries)
 
 
-def _was_sent_elsewhere(stored: Collection[str]) -> _Test:
-    usual = {path for text in stored for path in _destinations(text)}
-    if len(usual) <= _MAX_DESTINATIONS:
-        return lambda text: not _destinations(text) <= usual
-    return lambda text: any(path not in usual and LOGIN.search(path) for path in _destinations(text))
+def _was_sent_elsewhere(stored: Collection[BlockTrace], missing: Collection[BlockTrace]) -> _Test:
+    """Where each entry has a page with its name, a page that several missing writes share is none of those."""
+    usual = {path for trace in stored for path in _destinations(trace)}
+    if len(usual) > _MAX_DESTINATIONS:
+        uses = Counter(path for trace in missing for path in _destinations(trace) - usual)
+        unshared = {path for path, count in uses.items() if count == 1}
+        folders = set(map(_top_folder, usual))
+        usual |= {path for path in unshared if len(unshared) > _MAX_DESTINATIONS or _top_folder(path) in folders}
+    return lambda trace: not _destinations(trace) <= usual
 
 
-def _destinations(description: str) -> set[str]:
-    return {_IDS.sub("", path) for path in _DESTINATION.findall(description)}
+def _top_folder(path: str) -> str:
+    return path.lstrip("/").partition("/")[0]
+
+
+def _destinations(trace: BlockTrace) -> set[str]:
+    return {_IDS.sub("", attempt.location) for attempt in trace.last_tries if attempt.location and not attempt.failed}

@@ -79,7 +79,7 @@ def _may_recreate(step: Step, deletion: Step) -> bool:
     if step.kind in (SAW, DELETE) or step.outcome == REFUSED:
         return False
     is_late = step.may_repeat or (step.kind != WRITE and step.return_ns >= deletion.call_ns)
-    if is_late and (step.kind == WRITE or "PUT " in step.request):
+    if is_late and (step.kind == WRITE or any(attempt.method == "PUT" for attempt in step.trace.attempts)):
         return True
     return step.kind == CHANGE and step.outcome == ACKNOWLEDGED and step.call_ns > deletion.return_ns
 

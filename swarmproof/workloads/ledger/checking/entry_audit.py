@@ -1,6 +1,5 @@
 """What became of a ledger's changes and deletions, and whether its users' reads were current."""
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -12,6 +11,7 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped, plural
+from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
 from swarmproof.records.histories.entry_values import WHOLE, Values, digest_of, fields_of, label_of, values_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, READ, SAW, WRITE
 from swarmproof.workloads.ledger.checking.entries import Entry
@@ -38,8 +38,6 @@ from swarmproof.workloads.ledger.history import (
 KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
 _NULL: Final = values_of(None)
 _VALUES_OF: Final = attrgetter("values")
-_NOT_FOUND: Final = re.compile(r"(?:->|,) (?:404|410|NOT_FOUND)\b")
-_STOPPED: Final = re.compile(r"^$|ended by GreenletExit$")
 #: A step that is in flight when a fault begins has been sent at most so long before.
 _IN_FLIGHT_NS: Final = 1_000_000_000
 
@@ -47,7 +45,7 @@ _IN_FLIGHT_NS: Final = 1_000_000_000
 def reopen_deletions(steps: list[Step], asked: Asked) -> None:
     """Make a deletion that found nothing indeterminate if a proxy may have sent it twice: in a fault, or when slow."""
     for place, step in enumerate(steps):
-        if step.outcome == REFUSED and step.kind == DELETE and _NOT_FOUND.search(step.request):
+        if step.outcome == REFUSED and step.kind == DELETE and step.trace.statuses & NOT_FOUND:
             in_fault = (
                 step.call_ns <= (one.healed_ns or LARGEST) and step.return_ns >= one.requested_ns
                 for one in asked.faults
@@ -272,7 +270,7 @@ def unexplained_steps(steps: Sequence[Step], asked: Asked) -> Iterator[tuple[boo
         return
     indeterminate = [one for one in steps if one.outcome == INDETERMINATE]
     for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):
-        ended = [one for one in indeterminate if one.kind == kind and not _STOPPED.search(one.request)]
+        ended = [one for one in indeterminate if one.kind == kind and _has_failed(one.trace)]
         open_steps = [
             one for one in ended if not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
         ]
@@ -280,4 +278,9 @@ def unexplained_steps(steps: Sequence[Step], asked: Asked) -> Iterator[tuple[boo
             kind_of = attrgetter("kind")
             total = len(ended) + countOf(map(kind_of, steps), kind) - countOf(map(kind_of, indeterminate), kind)
             text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(total)}"
-            yield 2 * len(open_steps) > total, f"{text} ({open_steps[0].request})"
+            yield 2 * len(open_steps) > total, f"{text} ({open_steps[0].trace})"
+
+
+def _has_failed(trace: BlockTrace) -> bool:
+    """Return whether an indeterminate block ended by itself. That of a killed process has an empty trace."""
+    return trace.ending is Ending.RAISED or (trace.ending is Ending.COMPLETED and bool(trace.attempts))

@@ -137,7 +137,7 @@ def _example(one: Finding, writes: Writes, asked: Asked) -> dict[str, Any]:
         "attempts": 1,
         "sent_s": seconds(one.step.call_ns, asked),
         "fault": relative_to_fault(one.step.call_ns, asked),
-        "request": one.step.request,
+        "request": str(one.step.trace),
         "sentence": _sentence(one, asked),
     }
 
@@ -155,7 +155,7 @@ def _sentence(one: Finding, asked: Asked) -> str:
     sent = ", ".join(
         filter(None, [f"sent at {seconds(step.call_ns, asked):.3f} s", relative_to_fault(step.call_ns, asked)])
     )
-    read = one.read.request or "a user's read"
+    read = one.read.source or "a user's read"
     if one.read.kind == SAW and one.read.call_ns:
         read += f" at {seconds(one.read.call_ns, asked):.3f} s"
     showed = f"had {label_of(one.seen)}" if one.seen else "had the entry" if step.kind == DELETE else "lacked the entry"

@@ -77,7 +77,7 @@ def _example(writes: Writes, row: int, kind: str, copies: int, asked: Asked) -> 
         "copies": copies,
         "sent_s": seconds(writes.call_ns[row], asked),
         "fault": relative_to_fault(writes.call_ns[row], asked),
-        "request": writes.requests[row] or "",
+        "request": str(writes.trace(row)),
     }
 
 

@@ -1,6 +1,5 @@
 """What a ledger's indeterminate writes say about the run, where no fault accounts for them."""
 
-import re
 from collections.abc import Iterator
 from typing import Final
 
@@ -17,7 +16,6 @@ from swarmproof.workloads.ledger.history import INDETERMINATE, Writes
 #: A ledger has stopped working if so many writes at its end came to nothing, and chance is less likely than this.
 _MIN_STALLED: Final = 5
 _CHANCE: Final = 0.001
-_REDIRECT: Final = re.compile(r"-> 30\d\b")
 
 
 def outside_faults(writes: Writes, asked: Asked) -> Bools:
@@ -66,12 +64,16 @@ def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, aske
     rows = [
         row
         for row in np.flatnonzero(futile & is_last).tolist()
-        if outside[row] or (call[row] > healed_ns and _REDIRECT.search(writes.requests[row] or ""))
+        if outside[row] or (call[row] > healed_ns and _was_redirected(writes, row))
     ]
     earlier = outside & ~is_last
     usual_share = (int((futile & earlier).sum()) + 1) / (int(earlier.sum()) + 2)
     return rows if len(rows) >= _MIN_STALLED and usual_share ** len(rows) < _CHANCE else []
 
 
+def _was_redirected(writes: Writes, row: int) -> bool:
+    return any(attempt.is_redirect or attempt.hops for attempt in writes.trace(row).attempts)
+
+
 def _example(writes: Writes, row: int) -> str:
-    return f" ({writes.requests[row]})" if writes.requests[row] else ""
+    return f" ({text})" if (text := str(writes.trace(row))) else ""

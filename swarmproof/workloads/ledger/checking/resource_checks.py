@@ -119,7 +119,8 @@ def _unchecked_parts(name: str, facts: ResourceFacts, covered: _Coverage) -> Ite
 def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
     objects, (unread, missing) = len(set(filter(None, ledger.writes.ids))), covered.blind
     if not facts.proof:
-        why = ledger.problem.replace("the reader was not proved", "the resource was not proved") or "it was not proved"
+        problem = ledger.read_problem
+        why = problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
     elif facts.doubt:
         why = facts.doubt
     elif facts.excuses and check.verdict == INVALID:

@@ -95,7 +95,7 @@ class _Narrowing:
                 facts.all_steps.append(step)
             elif step.kind != SAW:
                 facts.foreign_edits += 1
-                self._note_stranger(step.key, step.request.partition(" ->")[0])
+                self._note_stranger(step.key, next((attempt.name for attempt in step.trace.attempts), ""))
         self._fields = set(facts.proof.get("fields", ()))
         self._ignored = set(facts.proof.get("ignored_by_update", ()))
         self._ignored_by_create = set(facts.proof.get("ignored_by_create", ()))
@@ -293,7 +293,7 @@ class _Narrowing:
             if step.kind == DELETE:
                 self._facts.unproved_deletions += step.outcome == ACKNOWLEDGED and not is_proved
                 is_open = step.outcome == ACKNOWLEDGED and (key in self._undeleted or not is_proved)
-                yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, request="") if is_open else step
+                yield step._replace(outcome=INDETERMINATE, return_ns=LARGEST, source="") if is_open else step
             elif step.kind == CHANGE:
                 if step.outcome == ACKNOWLEDGED:
                     self._facts.unproved_edits.update(
@@ -334,8 +334,8 @@ class _Narrowing:
         for first, second in pairwise(done):
             if any(writes.call_ns[first] < at_ns < writes.return_ns[second] for at_ns in deletions):
                 continue
-            request = writes.requests[second] or ""
-            is_new = request.startswith("POST") and request.endswith("201")
+            attempts = writes.trace(second).attempts
+            is_new = attempts and attempts[0].method == "POST" and attempts[-1].status == 201
             if key not in self._facts.released and (
                 not is_new or writes.field_values[first] == writes.field_values[second]
             ):

@@ -3,21 +3,18 @@
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import groupby
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
 from swarmproof.core.redaction import redact
-from swarmproof.protocols.grpc import Code
+from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery
 from swarmproof.workloads.ledger.recording import graphql
 
 READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
-_SUCCESS: Final = re.compile(r"(?:->|,) (?:2\d\d|OK)(?:[,;]|$)")
-#: The method of a gRPC call, and its status if the server sent OK. Other codes follow that, clear of HTTP's statuses.
+#: The method of a gRPC call.
 GRPC: Final = "GRPC"
-GRPC_OK: Final = 1000
 #: The last part of a gRPC method's path says whether it reads, unless it joins two verbs as in GetOrCreate.
 _GRPC_READING: Final = re.compile(
     r".*/(?!\w*(?:And|Or)[A-Z])(?:Batch)?(?:Get|List|Range|Read|Search|Find|Lookup|Fetch|Describe|Watch)(?:[A-Z]\w*)?"
@@ -29,8 +26,6 @@ LOGIN: Final = re.compile(r"log[-_]?[io]n|sign[-_]?in|\b(?:sso|o?auth2?|authoriz
 _VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)")
 #: So much of a body is kept until its block ends.
 MAX_BODY_BYTES: Final = 1 << 14
-_MAX_SHOWN_PATH: Final = 80
-_MAX_SHOWN_ATTEMPTS: Final = 6
 
 
 @dataclass(slots=True, eq=False)
@@ -101,7 +96,7 @@ class Attempt:
             path = urlsplit(urljoin(self.path, self.location.strip())).path if self.location else ""
         except ValueError:
             return ""
-        return redact(re.split(r"[;,\s]", path)[0])[:_MAX_SHOWN_PATH]
+        return _storable(re.split(r"[;,\s]", path)[0])
 
     def is_continued_by(self, method: str, path: str) -> bool:
         """Return whether a request repeats this one, as its response demanded."""
@@ -127,35 +122,34 @@ class Attempt:
         return self.status is not None and 300 <= self.status < 400
 
     def result(self) -> str:
-        return f"{self.previous_hop.result()} -> {self._last_result()}" if self.previous_hop else self._last_result()
+        return self.stored().result()
 
-    def _last_result(self) -> str:
-        if self.is_unobserved:
-            return "not observed"
-        if self.unsent:
-            return "not sent"
-        if self.stated is not None:
-            return _stated_result(self.stated)
-        if self.is_redirect and not self.failed and self.status not in REPEATING and self._destination:
-            return f"{self.status} to {self._destination}"
-        if self.status is not None:
-            return f"{self.status} (failed)" if self.failed and self.status < 400 else status_name(self.status)
-        if self.is_http:
-            return "no response"
-        return "failed" if self.failed else "ok"
+    def stored(self) -> StoredAttempt:
+        """Return the part that is recorded, without secrets."""
+        answer = None if self.is_http else Answer.REPLY
+        if self.is_unobserved or self.unsent:
+            delivery, answer = None if self.is_unobserved else Delivery.NOT_SENT, None
+        elif self.stated is not None:
+            delivery, answer = self.stated.delivery, self.stated.answer
+        else:
+            delivery = Delivery.UNANSWERED if self.is_http and self.status is None else Delivery.ANSWERED
+        hop = self.previous_hop
+        return StoredAttempt(
+            self.method,
+            _storable(self.path),
+            delivery,
+            self.status,
+            answer,
+            self.code and _storable(self.code),
+            self.failed,
+            self.is_rejected,
+            self._destination if self.is_redirect and self.status not in REPEATING else "",
+            (*hop.stored().hops, hop.status or 0) if hop else (),
+        )
 
 
-def _stated_result(outcome: CallOutcome) -> str:
-    if outcome.answer is None:
-        return "sent without a reply" if outcome.delivery is Delivery.ONE_WAY else "no response"
-    if outcome.answer is Answer.REPLY:
-        return "ok" if outcome.is_accepted else "failed"
-    kind = outcome.answer.name.lower()
-    return kind if outcome.code is None else f"{kind} {redact(str(outcome.code))[:_MAX_SHOWN_PATH]}"
-
-
-def status_name(status: int) -> str:
-    return Code(status - GRPC_OK).name if status >= GRPC_OK else str(status)
+def _storable(text: str) -> str:
+    return redact(text)[:MAX_PATH_LENGTH].encode("utf-8", "backslashreplace").decode()
 
 
 class Statuses(NamedTuple):
@@ -249,17 +243,3 @@ def times_sent(writing: Sequence[Attempt]) -> int:
     for attempt in writing:
         counts[attempt.method, attempt.path] = counts.get((attempt.method, attempt.path), 0) + 1
     return max(counts.values(), default=1)
-
-
-def describe(attempts: Sequence[Attempt]) -> str:
-    """Such as `POST /orders -> 504, 201`."""
-    steps = groupby(attempts[-_MAX_SHOWN_ATTEMPTS:], lambda one: f"{one.method} {one.path}".strip())
-    parts = [f"{redact(step)[:_MAX_SHOWN_PATH]} -> {', '.join(one.result() for one in same)}" for step, same in steps]
-    if len(attempts) > _MAX_SHOWN_ATTEMPTS:
-        parts.insert(0, f"{len(attempts) - _MAX_SHOWN_ATTEMPTS} earlier")
-    return "; ".join(parts)
-
-
-def had_success(description: str) -> bool:
-    """Whether a text of `describe` has a 2xx that the script did not fail."""
-    return _SUCCESS.search(description) is not None

@@ -1,17 +1,14 @@
 """The `with ledger.change(...)` and `with ledger.delete(...)` blocks. Their outcomes follow the rules of a write."""
 
 from collections.abc import Hashable, Sequence
-from typing import Final
 
-from swarmproof.protocols.grpc import Code
+from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import UNOBSERVED_EDIT, LedgerLog
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.recording.attempts import GRPC_OK, Attempt
+from swarmproof.workloads.ledger.recording.attempts import Attempt
 from swarmproof.workloads.ledger.recording.blocks import OTHER_THREAD
 from swarmproof.workloads.ledger.recording.write import Write, Writer
-
-_NOT_FOUND: Final = {404, 410, GRPC_OK + Code.NOT_FOUND}
 
 
 class Edit(Write):
@@ -20,7 +17,7 @@ class Edit(Write):
     def __init__(self, writer: Writer, key: object, place: Hashable, values: Values | None) -> None:
         super().__init__(writer, key, place, values)
         # Other errors may follow a partial change. A deletion that found nothing must not excuse a lost write.
-        certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else _NOT_FOUND)
+        certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else NOT_FOUND)
         self._statuses = writer.statuses._replace(refused={*writer.statuses.refused, *certain})
 
     def __str__(self) -> str:
@@ -36,12 +33,17 @@ class Edit(Write):
         return log.begin_edit(client, self._ref, self._values)
 
     def _log_end(
-        self, log: LedgerLog, status: str, request: str, writing: Sequence[Attempt], raised: type[BaseException] | None
+        self,
+        log: LedgerLog,
+        status: str,
+        trace: BlockTrace,
+        writing: Sequence[Attempt],
+        raised: type[BaseException] | None,
     ) -> None:
         assert self._number is not None
         statuses = self._statuses
         is_open = (not (statuses.acknowledges(one) or statuses.refuses(one)) for one in writing)
-        log.end_edit(self._number, self._ref, self._values, status, request, may_repeat=status == OK and any(is_open))
+        log.end_edit(self._number, self._ref, self._values, status, trace, may_repeat=status == OK and any(is_open))
 
     def _retract(self) -> None:
         self.usual.unobserved = OTHER_THREAD

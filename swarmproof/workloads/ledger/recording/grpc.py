@@ -8,12 +8,13 @@ from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.grpc import Code
 from swarmproof.protocols.host import parse_host
+from swarmproof.records.histories.block_traces import GRPC_OK
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of
 from swarmproof.users.grpc.rpc import Method, Rpc
 from swarmproof.users.grpc.user import GrpcUser, channel_class, server_of
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, BrokenReader, ReadClient, ReadError
-from swarmproof.workloads.ledger.recording.attempts import GRPC, GRPC_OK, Attempt
+from swarmproof.workloads.ledger.recording.attempts import GRPC, Attempt
 from swarmproof.workloads.ledger.recording.blocks import SCOPES, WATCHED, Scope
 from swarmproof.workloads.ledger.recording.observers import peer_of
 

@@ -5,7 +5,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
-from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
+from swarmproof.records.histories.block_traces import BlockTrace
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE, trace_of
 from swarmproof.workloads.ledger.history import LedgerHistory
 
 _DELETING: Final = "delete|remove|destroy|purge"
@@ -16,7 +17,6 @@ _NAMES: Final = {
     kind: re.compile(rf"^(?:{methods}) |^(?!GET ).*[ /_.](?:{verbs})(?![a-z])", re.IGNORECASE)
     for kind, methods, verbs in ((DELETE, "DELETE", _DELETING), (CHANGE, "PUT|PATCH", _CHANGING))
 }
-_SUCCESS: Final = re.compile(r"(?:->|,) (?:[23]\d\d|OK)\b")
 _NOUN: Final = re.compile(rf"(?<=/)(?!(?:{_VERBS}|id)\b)([a-z_-]+?)(?:e?s)?(?=[/. ?]|$)", re.IGNORECASE)
 _MAX_NAMES: Final = 200
 
@@ -41,7 +41,7 @@ def untracked(
     matching = [(str(name), int(count)) for name, count in names if _NAMES[kind].search(name)]
     if not matching:
         return 0, ""
-    shapes = {re.sub(r"\d", "0", text) for text, _ in _blocks(ledger)}
+    shapes = {re.sub(r"\d", "0", attempt.name) for trace, _ in _blocks(ledger) for attempt in trace.attempts}
     nouns = {noun.lower() for shape in shapes for noun in _NOUN.findall(shape)}
     related = [one for one in matching if not nouns or _last_noun(one[0]) in (None, *nouns)]
     count = min(
@@ -51,18 +51,18 @@ def untracked(
     return (count, max(related, key=lambda one: one[1])[0]) if count > 0 else (0, "")
 
 
-def _blocks(ledger: LedgerHistory) -> Iterator[tuple[str, str]]:
+def _blocks(ledger: LedgerHistory) -> Iterator[tuple[BlockTrace, str]]:
     """Yield the description and kind of each block."""
-    yield from ((text, WRITE) for text in ledger.writes.requests if text)
+    yield from ((trace_of(text), WRITE) for text in ledger.writes.requests if text)
     steps = ledger.resource.all_steps if ledger.resource else ledger.steps
-    yield from ((step.request, step.kind) for step in steps if step.kind != SAW)
+    yield from ((step.trace, step.kind) for step in steps if step.kind != SAW)
 
 
 def _tracked(kind: str, ledger: LedgerHistory) -> int:
     """A block has its request's path, not its name, so one of this kind counts whatever its path."""
     total = 0
-    for text, of_block in _blocks(ledger):
-        done = [part for part in text.split("; ") if _SUCCESS.search(part)]
+    for trace, of_block in _blocks(ledger):
+        done = {attempt.name for attempt in trace.attempts if attempt.is_success or attempt.is_redirect}
         total += sum(1 for part in done if _NAMES[kind].search(part)) or (of_block == kind and bool(done))
     return total
 

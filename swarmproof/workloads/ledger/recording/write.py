@@ -10,10 +10,10 @@ from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
+from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import (
     AMBIGUOUS,
-    BY_SCRIPT,
     CONFIRMED,
     CONTRADICTED,
     DECLINED,
@@ -35,7 +35,6 @@ from swarmproof.workloads.ledger.recording.attempts import (
     REPEATING,
     Attempt,
     Statuses,
-    describe,
     is_ambiguous,
     join_hops,
     outcome,
@@ -198,7 +197,12 @@ class Write:
         return log.begin_write(client, self._ref, self._values)
 
     def _log_end(
-        self, log: LedgerLog, status: str, request: str, writing: Sequence[Attempt], raised: type[BaseException] | None
+        self,
+        log: LedgerLog,
+        status: str,
+        trace: BlockTrace,
+        writing: Sequence[Attempt],
+        raised: type[BaseException] | None,
     ) -> None:
         assert self._number is not None
         log.end_write(
@@ -207,7 +211,7 @@ class Write:
             status,
             server_id=self._id,
             attempts=times_sent(writing),
-            request=request,
+            request=trace,
             cause=self._cause(list(writing), raised) if status == INFO and not self._override else "",
             values=self._values,
         )
@@ -251,14 +255,10 @@ class Write:
         if status == OK and self._is_watched and not (block.attempts or self.usual.has_sent or self._override):
             block.on_late_request = self._retract
             block.watch()
-        parts = [describe(writing or block.attempts), f"ended by {kind.__name__}" if kind else ""]
-        is_declared = status == OK and any(one.status == 207 in self._statuses.acknowledged for one in writing)
-        parts.append(BY_SCRIPT if writing and (self._override == OK or is_declared) else "")
-        request = as_text("; ".join(filter(None, parts)))
         if log := self._writer.log:
             if status == OK and any(attempt.stated and attempt.stated.lacks_setup for attempt in writing):
                 log.note_missing_setup(self._ref)
-            self._log_end(log, status, request, writing, kind)
+            self._log_end(log, status, self._trace(block, writing, status, kind), writing, kind)
             if status == OK:
                 self._note_servers(writing)
         if self._writer._has_edits:
@@ -276,6 +276,16 @@ class Write:
             raise RuntimeError(f"Ledger({self._writer.name!r}): set the outcome of a write inside its with-block")
         self._override = status
         self.usual.overrides = True
+
+    def _trace(
+        self, block: Block, writing: list[Attempt], status: str, raised: type[BaseException] | None
+    ) -> BlockTrace:
+        attempts = writing or block.attempts
+        stored = [attempt.stored() for attempt in attempts[-MAX_ATTEMPTS:]]
+        ending = Ending.COMPLETED if raised is None else Ending.STOPPED if raised is GreenletExit else Ending.RAISED
+        is_declared = status == OK and any(attempt.status == 207 in self._statuses.acknowledged for attempt in writing)
+        by_script = bool(writing) and (self._override == OK or is_declared)
+        return BlockTrace(stored, ending, raised.__name__ if raised else "", by_script, len(attempts) - len(stored))
 
     def _note_unobserved(self, block: Block, raised: type[BaseException] | None) -> None:
         """Add an attempt for each client that has left only indirect signs."""
