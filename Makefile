@@ -13,14 +13,15 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
-.PHONY: setup demo shop quick test test-extended test-root test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
+.PHONY: setup demo shop quick test test-further test-extended test-root test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
 	@echo "make shop   run the example shop with a common setting that fails, then with its fix; PAIR=lost-orders selects the plans"
 	@echo "make quick  run the fast offline tests"
 	@echo "make test   run the main suite in JOBS=3 processes; TESTS=tests/judge selects some"
-	@echo "make test-extended   run the tests marked extended: further end-to-end cases"
+	@echo "make test-further   run the tests marked further: more cases of the same features"
+	@echo "make test-extended   run the tests marked extended: long end-to-end variants"
 	@echo "make test-root   as root, run the tests marked root"
 	@echo "make test-truth   run the tests marked truth: verdicts and counts of simulated runs against the simulation's log"
 	@echo "make release-check   as root, run every CI job on HEAD and print one table (hours; it resumes; ONLY='run soak' selects jobs)"
@@ -70,7 +71,10 @@ quick: setup
 	@$(BIN)/python -m pytest -q -n 2 --job main -m 'not slow' --hypothesis-profile=quick $(QUICK)
 
 test: setup
-	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) --job main --durations=20)
+	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) --job main --durations=5)
+
+test-further: setup
+	@$(BIN)/python -m pytest -q -n $(JOBS) --job further --durations=20
 
 test-extended: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job extended --durations=20

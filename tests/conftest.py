@@ -117,14 +117,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem() -> Generator[None, Any, Any]:
-    """Apply `extended_except`. An unknown id is an error, or renaming a case would remove it from `make test`."""
     cases = yield
-    if isinstance(cases, list) and cases and (marker := cases[0].get_closest_marker("extended_except")):
-        if unknown := set(marker.args) - {case.callspec.id for case in cases}:
-            raise pytest.Collector.CollectError(f"{cases[0].originalname} has no cases {sorted(unknown)}")
-        for case in cases:
-            if case.callspec.id not in marker.args:
-                case.add_marker(pytest.mark.extended)
+    if isinstance(cases, list) and cases:
+        jobs.divide_cases(cases)
     return cases
 
 
@@ -135,10 +130,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items.sort(key=lambda item: [not item.nodeid.startswith(f"tests/{prefix}") for prefix in LONGEST_FIRST])
 
 
+def pytest_collectstart() -> None:
+    gc.disable()  # nearly all that is allocated now stays alive
+
+
 def pytest_collection_finish() -> None:
     # Scanning thousands of collected tests would make garbage collection pauses long enough to fail timing tests.
     gc.collect()
     gc.freeze()
+    gc.enable()
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

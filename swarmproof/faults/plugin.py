@@ -61,7 +61,12 @@ class Fault:
 
 _ATTRIBUTES: Final = tuple(Fault.__annotations__)
 #: Members of the full interface, which would have no effect in a subclass of the small one.
-_UNSUPPORTED: Final = frozenset(name for name in vars(full.Fault) if not name.startswith("_")) - set(vars(Fault))
+_UNSUPPORTED: Final = frozenset(name for name in vars(full.Fault) if not name.startswith("_")) - {
+    *vars(Fault),
+    # Released plugins were free to use these names.
+    "heals_before_shutdown",
+    "is_deployment",
+}
 
 
 class _Adapter(full.Fault):

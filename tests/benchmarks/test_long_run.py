@@ -15,6 +15,7 @@ from swarmproof.report.text.printer import Printer
 from tests.support.processes import ROOT
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("is_terminal", [False, True])
 @pytest.mark.parametrize("is_long", [False, True])
 def test_only_a_long_run_shows_progress(

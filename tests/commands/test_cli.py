@@ -22,6 +22,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_every_command_has_help_with_an_example(command: str) -> None:
     result = CliRunner().invoke(app, [command, "--help"])
@@ -38,6 +39,7 @@ def test_help_names_every_command() -> None:
     assert len(listed) == len(app.registered_commands) + len(app.registered_groups)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -84,6 +86,7 @@ def test_a_mistake_is_one_sentence_and_exit_code_3(arguments: list[str], sentenc
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -99,11 +102,13 @@ def test_a_usage_error_is_typers_own_and_looks_like_one(arguments: list[str], tm
     assert done.stderr.startswith("Usage: ")
 
 
+@pytest.mark.further
 def test_an_option_of_the_scenario_is_accepted(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "--engine", "--dry-run", directory=tmp_path)
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.further
 def test_a_directory_without_permission_is_a_sentence(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     done = swarmproof("up", "envelope", "--out", "file/runs", directory=tmp_path)
@@ -127,6 +132,7 @@ def test_a_dry_run_prints_the_same_schedule_for_the_same_seed(tmp_path: Path) ->
     assert list(tmp_path.iterdir()) == [], "a dry run leaves nothing"
 
 
+@pytest.mark.extended
 def test_a_history_of_json_lines_is_judged(tmp_path: Path) -> None:
     def operation(number: int, **fields: object) -> str:
         times = {"call": number * 10, "return": number * 10 + 5, "status": "ok"}
@@ -187,6 +193,7 @@ def test_a_nodes_log_is_printed_for_people_and_a_wrong_folder_is_told(tmp_path: 
     assert len(done.stderr.strip().splitlines()) == 1
 
 
+@pytest.mark.further
 def test_a_reader_that_goes_away_is_not_an_invalid_verdict(tmp_path: Path) -> None:
     read_end, write_end = os.pipe()
     os.close(read_end)
@@ -225,6 +232,7 @@ def test_a_machine_on_which_no_thread_can_start_is_a_failure_of_the_harness_and_
     assert done.stderr.splitlines()[-1] == f"error: {OUT_OF_MEMORY}"
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("option", [("--model", "keys"), ("--initial", "0")])
 def test_the_options_of_a_history_file_are_refused_for_a_run(tmp_path: Path, option: tuple[str, str]) -> None:
     refused = swarmproof("check", ".", *option, directory=tmp_path)

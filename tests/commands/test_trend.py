@@ -5,8 +5,12 @@ import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
+import pytest
+
 from swarmproof.records.measurements.performance_report import Samples, performance_report, write_report
 from tests.support.processes import ROOT
+
+pytestmark = pytest.mark.further
 
 
 def trend(*paths: Path) -> "subprocess.CompletedProcess[str]":

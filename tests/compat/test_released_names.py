@@ -19,6 +19,7 @@ def python(*arguments: str, text: str = "") -> str:
     return done.stdout
 
 
+@pytest.mark.further
 def test_only_a_name_that_never_existed_is_missing() -> None:
     names = RELEASED + "swarmproof.plan never_existed\n"
     missing = python(str(Path(__file__).with_name("released_names.py")), text=names)
@@ -31,6 +32,7 @@ def test_no_module_takes_the_old_name_of_another() -> None:
     assert [place for place in places if place.with_suffix(".py").exists() or (place / "__init__.py").exists()] == []
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", ["swarmproof.network.proxy", "swarmproof.faults.proxy", "servers.raft.inspect"])
 def test_an_old_name_runs_as_a_program(name: str) -> None:
     assert "--help" in python("-m", name, "--help")

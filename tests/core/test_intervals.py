@@ -2,6 +2,7 @@
 
 from itertools import pairwise
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -16,6 +17,7 @@ def points(periods: list[tuple[int, int]], with_ends: bool) -> set[int]:
     return inner | {2 * edge for period in periods for edge in period if with_ends}
 
 
+@pytest.mark.further
 @given(PERIODS, st.booleans())
 def test_the_result_is_sorted_disjoint_and_covers_the_same(periods: list[tuple[int, int]], touching: bool) -> None:
     result = joined(iter(periods), touching=touching)

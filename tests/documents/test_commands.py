@@ -134,6 +134,7 @@ def performances(
         yield {name: pool.submit(perform, name, stage / re.sub(r"\W", "-", name)) for name in able}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "name", [name if name in BASIC_SCENES else pytest.param(name, marks=pytest.mark.extended) for name in SCENES]
 )
@@ -163,6 +164,7 @@ def assert_quoted(shown: Shown, said: str) -> None:
         anything = False
 
 
+@pytest.mark.sample(31)
 @pytest.mark.parametrize("shown", SHOWN, ids=lambda shown: shown.where)
 def test_every_command_is_executed_or_excused(shown: Shown) -> None:
     executed = {plain(step.shown) for scene in SCENES.values() for step in scene.steps}

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+import pytest
 from locust import User
 
 import swarmproof
@@ -65,6 +66,7 @@ def undocumented(public: Any) -> Iterator[str]:
                     yield f"{owner.__qualname__}.{name}"
 
 
+@pytest.mark.further
 def test_every_public_name_and_method_has_a_docstring() -> None:
     # In another process, because the user classes monkey-patch the one that imports them.
     done = subprocess.run([sys.executable, "-m", __name__], cwd=ROOT, capture_output=True, text=True, check=False)

@@ -6,6 +6,8 @@ import re
 import sys
 import tomllib
 
+import pytest
+
 from tests.support.processes import ROOT
 
 PAGE = (ROOT / "docs/project/libraries.md").read_text(encoding="utf-8")
@@ -55,6 +57,7 @@ def test_the_table_lists_nothing_that_is_not_a_dependency() -> None:
     assert sorted(libraries - known - {"tomllib", "pinned"}) == []
 
 
+@pytest.mark.further
 def test_every_library_that_the_packages_import_is_a_dependency() -> None:
     """The lock installs more than pyproject asks for: what is imported must be asked for."""
     packages = ("servers", "users", "swarmproof", "locustfiles")

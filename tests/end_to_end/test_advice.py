@@ -179,6 +179,7 @@ def test_all_advice_has_a_trial(monkeypatch: pytest.MonkeyPatch) -> None:
     assert note.known_bug_with
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize(("kind", "finding"), TRIALS)
 def test_a_trial_applies_the_advice_and_nothing_else(kind: str, finding: str) -> None:
     trial = TRIALS[kind, finding]

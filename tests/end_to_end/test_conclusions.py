@@ -169,14 +169,14 @@ def test_every_output_shows_what_the_server_did(tmp_path, way, kind, outcome):
         assert read(tmp_path / "asked.xml") == read(latest / "junit.xml")
 
 
-@pytest.mark.extended_except("store")
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", ["store", "protocol"])
 def test_a_verdict_needs_no_option(tmp_path, kind):
     with serve(kind, "unknown") as server:
         assert under_locust(tmp_path, kind, server.url).exit_code == 2
 
 
-@pytest.mark.extended_except("under_locust")
+@pytest.mark.extended
 @pytest.mark.parametrize("way", [under_locust, with_workers], ids=lambda way: way.__name__)
 def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
     script = tmp_path / "script" / "locustfile.py"
@@ -230,6 +230,7 @@ def test_failed_requests_fail_a_valid_run_in_junit_as_in_the_exit_code(tmp_path)
     ]
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("locust")
 @pytest.mark.parametrize("command", [LOCUST, (*SWARMPROOF, "run", "--web")], ids=["locust", "swarmproof"])
 def test_a_later_test_in_the_web_ui_does_not_hide_an_invalid_one(tmp_path, command):
@@ -262,6 +263,7 @@ def test_a_load_test_in_the_web_ui_is_recorded_once_it_has_a_threshold(tmp_path)
         assert finished(process).exit_code == 4
 
 
+@pytest.mark.extended
 def test_a_killed_run_does_not_leave_the_junit_file_of_an_earlier_one(tmp_path):
     (tmp_path / "asked.xml").write_text("<testsuites/>")
     with (

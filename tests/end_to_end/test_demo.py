@@ -15,6 +15,7 @@ OPERATIONS = ("envelope echo", "f00d toggle", "kv append", "kv cas", "kv get", "
 OPERATIONS += ("websocket echo binary", "websocket echo text")
 
 
+@pytest.mark.extended
 @pytest.mark.timeout(400)
 def test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue(tmp_path: Path) -> None:
     assert "swarmproof run demo" in (ROOT / "Makefile").read_text()

@@ -65,6 +65,7 @@ def test_what_cannot_be_is_one_sentence(options: tuple[str, ...], sentence: str,
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.extended
 def test_one_that_loses_acknowledged_writes_is_invalid(tmp_path: Path) -> None:
     with serving(Node(loses=20)) as host:
         code, output = run(host, tmp_path)

@@ -18,6 +18,7 @@ SHORTER = {'run_time = "20s"': 'run_time = "8s"', 'at = "10s"': 'at = "4s"'}
 VERDICTS = {"redis-power": "invalid", "redis-power-safe": "valid"}
 
 
+@pytest.mark.further
 @pytest.mark.timeout(300)
 def test_the_last_second_is_gone_unless_each_write_was_synced(tmp_path: Path) -> None:
     require("redis-server")
@@ -67,6 +68,7 @@ def test_a_run_whose_disk_went_away_proves_nothing(tmp_path: Path, how: signal.S
         command.close()
 
 
+@pytest.mark.extended
 def test_power_is_cut_by_hand_and_a_killed_supervisor_leaves_no_disk(tmp_path: Path) -> None:
     require_disks()
     command = Command("up", "--disks", "raft:1", directory=tmp_path)

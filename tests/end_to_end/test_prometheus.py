@@ -96,6 +96,7 @@ def check_metrics(text: str) -> None:
     assert done.stdout + done.stderr == ""
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("name", ["envelope", "f00d", "websocket_echo", "websocket_rpc", "raft"])
 def test_promtool_has_nothing_to_say_about_a_servers_metrics(name: str) -> None:
     require("promtool")
@@ -111,6 +112,7 @@ def test_promtool_has_nothing_to_say_about_a_servers_metrics(name: str) -> None:
         check_metrics(text)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("name", ["tools", "performance", "load", "security"])
 def test_promtool_has_nothing_to_say_about_metrics_beside_a_websocket(name: str) -> None:
     require("promtool")
@@ -121,6 +123,7 @@ def test_promtool_has_nothing_to_say_about_metrics_beside_a_websocket(name: str)
         check_metrics(text)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", ["envelope", "websocket_echo"])
 def test_promtool_has_nothing_to_say_about_the_sums_of_all_workers(name: str) -> None:
     require("promtool")

@@ -112,6 +112,7 @@ def test_nodes_come_from_the_runtime_of_the_context(guard: Guard, run: RunDirect
     assert [member.process for member in cluster.members] == created
 
 
+@pytest.mark.extended
 def test_a_cluster_without_leadership_takes_faults(cluster: RaftTarget, harness: Callable[..., Harness]) -> None:
     cluster.capabilities = cluster.capabilities - {LEADER}
     for selector, count in (("majority", 2), ("halves", 1), ("bridge", 1), ("all", 3)):

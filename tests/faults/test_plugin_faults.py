@@ -48,6 +48,7 @@ def then_raising(method, error):
     return failing
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("ending", ["end_load", "abandon"])
 def test_it_is_healed_once_however_the_run_ends(install, sleeper, harness, ending):
     install()
@@ -59,6 +60,7 @@ def test_it_is_healed_once_however_the_run_ends(install, sleeper, harness, endin
     assert not (node.process.directory / "flag").exists()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("members", "took_effect"),
     [
@@ -79,6 +81,7 @@ def test_after_a_mistake_it_is_healed_and_the_record_names_the_plugin(install, s
     assert not (sleeper.members[0].process.directory / "flag").exists()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "members",
     [
@@ -94,6 +97,7 @@ def test_without_evidence_it_has_not_taken_effect(install, sleeper, harness, mem
     assert (record.took_effect, bool(record.error), "plugin" in record.error) == (False, True, False)
 
 
+@pytest.mark.further
 def test_the_node_of_a_deadly_fault_is_expected_to_exit_and_is_restarted(install, sleeper, harness):
     install(
         is_deadly=True,

@@ -45,6 +45,7 @@ def server(how: str) -> str:
     return shlex.join([sys.executable, "-c", SERVER, how])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("start", "took_effect"),
     [(server("reads"), True), (f"env -u LD_PRELOAD {server('reads')}", False), (server("idle"), False)],
@@ -70,6 +71,7 @@ def test_a_script_that_reads_the_clock_does_not_speak_for_its_server(
     assert record.took_effect == took_effect, record.error
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("script", "took_effect"), [("exec {}", True), ("trap : HUP; {}; :", False)])
 def test_a_signal_that_stays_with_the_script_has_no_effect(
     guard: Guard, run: RunDirectory, harness: Callable[..., Harness], script: str, took_effect: bool
@@ -84,6 +86,7 @@ def test_a_signal_that_stays_with_the_script_has_no_effect(
     assert record.took_effect == took_effect, record.error
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "kind",
     ["disk-full", "bit-flip"]

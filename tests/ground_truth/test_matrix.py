@@ -40,6 +40,7 @@ def cell(workload: str, behaviour: str, claim: str | None) -> Any:
 MATRIX = [cell(*one) for one in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS])]
 
 
+@pytest.mark.sample(28)
 @pytest.mark.parametrize(("workload", "behaviour", "claim"), MATRIX)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_verdict_and_counts(tmp_path: Path, seed: int, workload: str, behaviour: str, claim: str | None) -> None:
@@ -55,6 +56,7 @@ def test_verdict_and_counts(tmp_path: Path, seed: int, workload: str, behaviour:
         assert (verdict["losses"]["lost"], verdict["losses"]["at_least"]) == (0, True)
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize("behaviour", [store.HEALTHY, *store.UNAVAILABLE])
 @pytest.mark.parametrize("kind", TARGET_KINDS)
 def test_users_without_a_history_decide_recovery(tmp_path: Path, kind: str, behaviour: str) -> None:
@@ -65,12 +67,14 @@ def test_users_without_a_history_decide_recovery(tmp_path: Path, kind: str, beha
     assert "losses" not in verdict
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("claim", CLAIMS)
 def test_probes_confirm_no_claim(tmp_path: Path, claim: str) -> None:
     verdict = verdict_of(tmp_path, simulated("requests", store.LOSES), claim=claim, kind="postgres")
     assert verdict["verdict"] == UNKNOWN, verdict["summary"]
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("behaviour", store.UNAVAILABLE)
 @pytest.mark.parametrize("workload", [*WORKLOADS, "requests"])
 def test_a_run_that_ends_before_the_deadline_is_unknown(tmp_path: Path, workload: str, behaviour: str) -> None:
@@ -78,6 +82,7 @@ def test_a_run_that_ends_before_the_deadline_is_unknown(tmp_path: Path, workload
     assert verdict["verdict"] == UNKNOWN, verdict["summary"]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("behaviour", store.UNAVAILABLE)
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_a_store_that_never_took_a_write_is_unknown(tmp_path: Path, workload: str, behaviour: str) -> None:
@@ -87,6 +92,7 @@ def test_a_store_that_never_took_a_write_is_unknown(tmp_path: Path, workload: st
     assert verdict["verdict"] == UNKNOWN, verdict["summary"]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("behaviour", "claim"), [(store.HEALTHY, None), (store.HEALTHY, NO_LOST_WRITES), (store.LOSES, NO_LOST_WRITES)]
 )
@@ -97,6 +103,7 @@ def test_a_run_needs_final_reads(tmp_path: Path, workload: str, behaviour: str, 
     assert verdict["verdict"] in ({UNKNOWN, INVALID} if simulation.truth.lost else {UNKNOWN}), verdict["summary"]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("workload", [name for name in COUNTING if name != "queue"])  # a queue has no replica reads
 def test_a_replica_that_is_still_behind_has_lost_nothing(tmp_path: Path, workload: str) -> None:
     run = write_run(tmp_path, Simulation(workload, store.LAGS, final_reads_after_ns=S // 10), claim=NO_LOST_WRITES)
@@ -122,6 +129,7 @@ def test_a_leader_that_lacks_writes_is_no_lagging_replica(tmp_path: Path, worklo
     assert "caught up" not in json.dumps(verdict.to_json())
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(("after_s", "expected"), [(RECOVERY_WITHIN_S - 1, VALID), (RECOVERY_WITHIN_S + 2, INVALID)])
 @pytest.mark.parametrize("behaviour", [store.FAILS_WRITES, store.NEVER_RECOVERS])
 @pytest.mark.parametrize("workload", [*WORKLOADS, "requests"])
@@ -132,6 +140,7 @@ def test_the_deadline_decides_a_slow_recovery(
     assert verdict["verdict"] == expected, verdict["summary"]
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("claim", [None, NO_LOST_WRITES])
 @pytest.mark.parametrize("behaviour", [store.HEALTHY, store.LOSES, store.DUPLICATES])
 @pytest.mark.parametrize("workload", COUNTING)

@@ -47,6 +47,7 @@ def findings(run: Path) -> dict[str, Any]:
     return {"verdict": verdict["verdict"], "losses": verdict.get("losses"), **checks}
 
 
+@pytest.mark.further
 def test_renaming_changes_no_verdict(
     tmp_path: Path, chance: random.Random, *, seed: int, workload: str, behaviour: str, claim: str | None
 ) -> None:
@@ -55,6 +56,7 @@ def test_renaming_changes_no_verdict(
     assert findings(write_run(tmp_path / "other", other, claim=claim, target=chance.choice(TARGETS))) == findings(plain)
 
 
+@pytest.mark.further
 def test_unrelated_operations_neither_hide_nor_make_a_violation(
     tmp_path: Path, chance: random.Random, *, seed: int, workload: str, behaviour: str, claim: str | None
 ) -> None:
@@ -71,6 +73,7 @@ def test_unrelated_operations_neither_hide_nor_make_a_violation(
     assert (verdict.verdict == INVALID) == is_violated, (claim, others, verdict.summary)
 
 
+@pytest.mark.sample(1)
 def test_export_and_check_give_the_verdict_of_the_run(
     tmp_path: Path, seed: int, workload: str, behaviour: str, claim: str | None
 ) -> None:

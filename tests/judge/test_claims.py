@@ -43,6 +43,7 @@ def test_each_claim_is_broken_by_what_breaks_it(history: list[Operation], holds:
         assert (verdict.counterexample is None) == (claim in holds)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("histories", [96, pytest.param(320, marks=pytest.mark.extended)])
 def test_a_weaker_claim_never_fails_where_a_stronger_one_holds(histories: int) -> None:
     order = {VALID: 0, UNKNOWN: 1, INVALID: 2}

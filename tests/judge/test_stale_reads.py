@@ -29,6 +29,7 @@ def stale(history: list[Operation]) -> dict[int, tuple[int, int]]:
     }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kinds", KINDS.values(), ids=KINDS)
 def test_every_stale_read_is_counted_where_nothing_overlaps(kinds: tuple[str, ...]) -> None:
     counted = 0
@@ -42,6 +43,7 @@ def test_every_stale_read_is_counted_where_nothing_overlaps(kinds: tuple[str, ..
     assert counted > 100
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kinds", KINDS.values(), ids=KINDS)
 def test_no_other_read_is_ever_counted(kinds: tuple[str, ...]) -> None:
     found = true = 0

@@ -48,6 +48,7 @@ def test_a_healthy_run_is_valid(tmp_path: Path, history: list[Operation], start_
     assert not run.file("counterexample.json").exists()
 
 
+@pytest.mark.further
 def test_judging_again_gives_the_same_and_removes_an_old_counterexample(
     tmp_path: Path, history: list[Operation], start_ns: int
 ) -> None:
@@ -102,6 +103,7 @@ def test_a_damaged_history_is_unknown_and_named(tmp_path: Path, history: list[Op
     assert list(verdict.check("records").evidence["damaged_files"]) == ["operations/worker-1.msgpack"]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "kind", [kinds.UNKNOWN_ID, kinds.DUPLICATE, kinds.CROSSED, kinds.PAYLOAD, kinds.VERSION, kinds.MISSING, kinds.ACK]
 )
@@ -139,6 +141,7 @@ def test_a_fault_that_did_not_happen_makes_the_run_unknown(
     assert "did not take effect" in verdict.summary
 
 
+@pytest.mark.further
 def test_a_planned_fault_without_a_record_makes_the_run_unknown(
     tmp_path: Path, history: list[Operation], start_ns: int
 ) -> None:
@@ -146,6 +149,7 @@ def test_a_planned_fault_without_a_record_makes_the_run_unknown(
     assert "only 1 of 2 planned faults" in judge(run).summary
 
 
+@pytest.mark.further
 def test_a_kill_of_an_idle_store_proves_nothing(tmp_path: Path, history: list[Operation], start_ns: int) -> None:
     run = write_run(tmp_path, history, faults=[fault(1, 8.6, start_ns)], start_ns=start_ns)
     verdict = judge(run)
@@ -153,6 +157,7 @@ def test_a_kill_of_an_idle_store_proves_nothing(tmp_path: Path, history: list[Op
     assert "too little load" in verdict.summary
 
 
+@pytest.mark.further
 def test_a_plan_may_demand_more_evidence(tmp_path: Path, history: list[Operation], start_ns: int) -> None:
     faults = [fault(1, 4.0, start_ns)]
     run = write_run(
@@ -190,6 +195,7 @@ def test_a_final_read_that_failed_at_one_node_makes_durability_unknown(tmp_path:
     assert judge(write_run(tmp_path, [*history, retried])).check("durability").verdict == VALID
 
 
+@pytest.mark.further
 def test_a_store_that_never_recovers_is_invalid(tmp_path: Path, start_ns: int) -> None:
     history = simulate(3, seconds=20.0, start_ns=start_ns, deletes=False)
     for op in history:
@@ -210,6 +216,7 @@ def test_a_run_that_ended_too_soon_leaves_liveness_unknown(tmp_path: Path, start
     assert judge(run).check("liveness").verdict == UNKNOWN
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("load", "word"),
     [({"dropped": 12}, "dropped"), ({"hub_lag_p99_s": 0.9}, "bottleneck"), ({"lost_workers": ["w1"]}, "lost")],
@@ -222,6 +229,7 @@ def test_a_generator_in_trouble_makes_the_run_unknown(
     assert word in verdict.summary
 
 
+@pytest.mark.further
 def test_a_lost_worker_is_a_failure_of_the_harness(tmp_path: Path, history: list[Operation]) -> None:
     facts = {"load": {"lost_workers": ["worker-b-41"]}}
     verdict = judge(write_run(tmp_path, history, facts=facts))
@@ -252,6 +260,7 @@ def test_few_writes_are_evidence_enough_where_nothing_was_broken(tmp_path: Path,
     assert judge(write_run(tmp_path, writes, start_ns=start_ns)).verdict == UNKNOWN
 
 
+@pytest.mark.further
 def test_missed_thresholds_alone_exit_with_4(tmp_path: Path, history: list[Operation], start_ns: int) -> None:
     limits = {"p99{kv append}": "< 1us", "fail_ratio": "< 1%", "recovery": "< 2s", "rate": "> 1/s"}
     faults = [fault(1, 4.0, start_ns)]
@@ -263,12 +272,14 @@ def test_missed_thresholds_alone_exit_with_4(tmp_path: Path, history: list[Opera
     assert "p99{kv append} is" in verdict.summary
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("left", ["p99{kv apend}", "p42", "p99{{"])
 def test_a_threshold_on_nothing_counts_as_missed(tmp_path: Path, history: list[Operation], left: str) -> None:
     run = write_run(tmp_path, history, facts={"plan": {"thresholds": {left: "< 1s"}}})
     assert judge(run).check("thresholds").verdict == MISSED
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("right", ["50ms", "< fast", "< 1.2.3s", ""])
 def test_a_limit_that_cannot_be_read_is_said_and_missed(tmp_path: Path, history: list[Operation], right: str) -> None:
     run = write_run(tmp_path, history, facts={"thresholds": {"p99": right}})
@@ -288,6 +299,7 @@ def test_the_worst_check_decides() -> None:
     assert verdict().verdict == UNKNOWN
 
 
+@pytest.mark.further
 def test_two_replies_that_carry_each_others_payload_are_called_swapped(
     tmp_path: Path, history: list[Operation], start_ns: int
 ) -> None:

@@ -3,6 +3,7 @@
 import time
 
 import gevent
+import pytest
 from locust import constant, task
 from locust.env import Environment
 
@@ -10,6 +11,7 @@ from swarmproof import EnvelopeUser
 from tests.support.processes import ServerProcess
 
 
+@pytest.mark.further
 def test_a_user_that_wakes_up_while_it_is_stopped_begins_no_task() -> None:
     steps: list[str] = []
 

@@ -77,7 +77,7 @@ def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[s
         assert all(result.requests(name) > 0 for name in names)
 
 
-@pytest.mark.extended_except("envelope")
+@pytest.mark.extended
 @pytest.mark.parametrize("scenario", SCHEMES)
 def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Path, scenario: str) -> None:
     with socket.socket() as bound:  # not listening, and no server of another test can take the port
@@ -89,6 +89,7 @@ def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Pa
     assert "Traceback" not in result.log
 
 
+@pytest.mark.further
 @pytest.mark.extended_except(
     "envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'"
 )
@@ -113,6 +114,7 @@ def test_a_host_that_cannot_work_ends_the_run_with_one_sentence(
     assert "Traceback" not in result.log
 
 
+@pytest.mark.further
 def test_an_option_out_of_range_is_refused_with_its_range(tmp_path: Path) -> None:
     result = run_locust("envelope", tmp_path, "--depth", "0")
     assert result.exit_code == 2

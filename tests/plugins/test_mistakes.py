@@ -44,6 +44,7 @@ def naming(entry_point):
     return f"plugin notebook-plugin (entry point {entry_point}"
 
 
+@pytest.mark.sample(8)
 @pytest.mark.parametrize(
     ("name", "old", "new", "detail"),
     [
@@ -86,6 +87,7 @@ def test_an_entry_point_that_cannot_be_used_is_named_and_left_out(tmp_path, monk
     assert detail in str(raised.value)
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("command-raises")
 @pytest.mark.parametrize(
     ("name", "edit", "words", "detail"),
@@ -116,6 +118,7 @@ def test_a_run_is_refused(tmp_path, name, edit, words, detail):
     assert detail in done.stdout.partition(naming(name))[2], done.stdout
 
 
+@pytest.mark.further
 def test_an_option_that_exists_already_is_refused_for_its_own_system_only(tmp_path):
     edit = ("schemes=(", 'options=(StoreOption("depth", 1, ""),), schemes=(')
     env = os.environ | register(save(tmp_path, edit, ("Store, System", "Store, StoreOption, System")))
@@ -124,6 +127,7 @@ def test_an_option_that_exists_already_is_refused_for_its_own_system_only(tmp_pa
     assert said.startswith(naming("notebook"))
 
 
+@pytest.mark.further
 def test_exceptions_of_a_fault_and_a_checker_make_the_run_unknown(tmp_path):
     edits = [(HEAL, HEAL + "        self.undo(injection); {}[1]\n    def undo(self, injection):\n")]
     assert run(tmp_path, [*edits, (CHECK, CHECK + "        1 / 0\n")], *FAULT, *NOTES).returncode == 2

@@ -36,6 +36,7 @@ def test_the_workload_counts_what_the_fault_deletes(run):
     assert result.checks["notes"].evidence["lost_writes"] == 3
 
 
+@pytest.mark.further
 def test_the_fault_is_refused_without_its_capability(run):
     with pytest.raises(swarmproof.PlanError, match="notebook"):
         run("raft-failover", faults=["erase leader @2s"])

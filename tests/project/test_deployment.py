@@ -27,6 +27,7 @@ COMPOSE = ROOT / "docker-compose.yml"
 DEPLOY = ROOT / "deploy"
 
 
+@pytest.mark.further
 def test_the_compose_file_is_valid() -> None:
     program = require("docker-compose")
     done = subprocess.run([program, "-f", str(COMPOSE), "config", "-q"], capture_output=True, text=True, check=False)
@@ -78,6 +79,7 @@ def _composed(*options: str) -> dict[str, Any]:
     return yaml_data(done.stdout)
 
 
+@pytest.mark.further
 def test_nobody_runs_as_root_and_everybody_tells_how_they_are() -> None:
     services = _composed("--profile", "etcd")["services"]
     assert set(services) >= {"master", "worker", "raft1", "raft2", "raft3", "etcd", "prometheus", "grafana"}
@@ -101,6 +103,7 @@ def test_what_is_mounted_is_there() -> None:
         assert (ROOT / path).exists(), path
 
 
+@pytest.mark.further
 def test_what_prometheus_scrapes_is_served() -> None:
     """Each target is a service of the compose file, at the port that its own command names."""
     services = _composed("--profile", "etcd")["services"]

@@ -24,6 +24,7 @@ def test_it():
 """
 
 
+@pytest.mark.extended
 def test_children_inherit_no_python_settings_and_no_ignored_signals(tmp_path: Path) -> None:
     (case := tmp_path / "test_case.py").write_text(CASE)
     script = 'trap "" HUP INT; PYTHONUNBUFFERED=1 PYTHONHASHSEED=1 exec "$0" -m pytest -p tests.conftest "$1"'

@@ -55,6 +55,7 @@ def run(installed: Path, program: str, directory: Path) -> "subprocess.Completed
     return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.further
 def test_the_only_name_at_the_top_is_swarmproof(installed: Path) -> None:
     names = {path.name for path in installed.iterdir()}
     assert {name for name in names if not name.startswith("swarmproof-")} == {"swarmproof"}
@@ -67,6 +68,7 @@ def test_the_only_name_at_the_top_is_swarmproof(installed: Path) -> None:
         assert [file for file in files if not (installed / file).is_file()] == []
 
 
+@pytest.mark.further
 def test_old_names_are_todays_modules(installed: Path, tmp_path: Path) -> None:
     program = """
 import servers.connection, swarmproof.servers.connection

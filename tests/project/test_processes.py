@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 import psutil
+import pytest
 
 from tests.support.processes import ROOT, wait_until
 
@@ -17,6 +18,7 @@ with ServerProcess("envelope") as server:
 """
 
 
+@pytest.mark.further
 def test_a_server_ends_with_the_test_that_was_killed() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == -signal.SIGKILL, done.stderr

@@ -54,6 +54,7 @@ def test_a_job_that_did_not_run_fails_the_check(root: Path) -> None:
     assert check(root, "soak") == (1, ["soak"])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("changed", "again"), [("a.py", ["run", "soak"]), ("docs/a.png", ["run"]), ("A.md", ["run"])])
 def test_a_change_outdates_the_jobs_that_depend_on_it(root: Path, changed: str, again: list[str]) -> None:
     check(root)
@@ -108,6 +109,7 @@ def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: 
     assert run(option="--variant=oldest") == (0, ["c"])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("changed", "outdated"),
     [

@@ -39,6 +39,7 @@ def test_help_names_the_options_and_a_wrong_one_is_refused(script: str) -> None:
     assert "unknown option --colour" in done.stderr
 
 
+@pytest.mark.extended
 def test_a_failing_test_fails_the_script() -> None:
     done = run("test-unit.sh", "--", "-k", "no_test_has_this_name")
     assert done.returncode == 5  # pytest: no tests were collected

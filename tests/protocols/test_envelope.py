@@ -217,6 +217,7 @@ def test_the_largest_envelope_of_the_default_frame_goes_through():
     assert feed(codec, pieces) == [Envelope(1, 0, 1, 0, payload)]
 
 
+@pytest.mark.further
 @given(st.lists(st.tuples(binary_envelopes, st.sampled_from(["binary", "msgpack"])), max_size=8), cut_places)
 def test_every_stream_of_envelopes_comes_back(items: list[tuple[Envelope, Codec]], places: list[int]):
     wire = b"".join(encode_frame(encode_envelope(envelope, codec)) for envelope, codec in items)
@@ -248,6 +249,7 @@ pieces_of_streams = st.one_of(
 )
 
 
+@pytest.mark.further
 @given(st.lists(pieces_of_streams, max_size=6).map(b"".join), cut_places)
 def test_the_fast_path_decides_as_the_plain_one_does(wire: bytes, places: list[int]):
     codec = EnvelopeCodec(max_frame_bytes=200)
@@ -255,6 +257,7 @@ def test_the_fast_path_decides_as_the_plain_one_does(wire: bytes, places: list[i
     assert (got, codec.error.reason if codec.error else None) == plainly(wire, 200)
 
 
+@pytest.mark.further
 @given(st.lists(pieces_of_streams, max_size=8))
 def test_garbage_never_raises_nor_grows_memory(chunks: list[bytes]):
     assert_survives(EnvelopeCodec(max_frame_bytes=200), chunks, most_kept_bytes=204)

@@ -210,6 +210,7 @@ def test_every_packet_comes_back_however_it_is_cut(wanted: list[Packet], places:
     assert decoder.pending_bytes == 0
 
 
+@pytest.mark.further
 @given(
     st.sampled_from([PacketDecoder, FramedAckDecoder]),
     st.lists(st.binary(max_size=60) | st.binary(max_size=60).map(framed) | packets.map(encode_packet), max_size=8),

@@ -4,6 +4,7 @@ import json
 import struct
 
 import orjson
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -50,6 +51,7 @@ def test_many_echoes_at_once_are_the_bytes_of_each(data, size, timestamp_ms, req
     assert {len(echo) for echo in one_by_one} == {writer.unit_bytes}
 
 
+@pytest.mark.further
 @given(ids, st.integers(0, 2**64 - 1), st.binary(max_size=100), st.integers(0, 10_000), st.integers(1, 255))
 def test_a_reply_with_other_bytes_than_its_request_is_another_envelope(request_id, timestamp_ms, payload, place, flip):
     # What the engine rests on: equal bytes are equal envelopes, and every other byte makes it another or none.
@@ -60,6 +62,7 @@ def test_a_reply_with_other_bytes_than_its_request_is_another_envelope(request_i
     assert EnvelopeCodec().receive_data(bytes(sent)) != [expected]
 
 
+@pytest.mark.further
 @given(device_ids, ids, st.booleans(), st.sampled_from(["toggle", "status"]))
 def test_packets_around_an_id_are_the_plain_packets(device_id, number, state, opcode):
     digits = f"{number:016x}"
@@ -84,6 +87,7 @@ texts_without_escapes = st.text("abcdefxyz0123456789%", max_size=40)
 params = st.dictionaries(st.text("abc{}\"'\\", max_size=4), json_values, max_size=4)
 
 
+@pytest.mark.further
 @given(
     ids,
     st.sampled_from(["echo", "add", "get_time", 'odd "0" {} \\ name']),
@@ -104,6 +108,7 @@ def test_rpc_requests_written_by_a_form_are_the_plain_requests(number, text, val
     assert form % (digits.encode(), text.encode(), value) == plain.encode()
 
 
+@pytest.mark.further
 @given(st.data(), st.integers(0, 200), st.integers(1, 20), st.sampled_from([FIN_TEXT, FIN_BINARY]))
 def test_many_frames_at_once_are_the_frames_of_each(data, size, count, first):
     payloads = [data.draw(st.binary(min_size=size, max_size=size)) for _ in range(count)]
@@ -134,6 +139,7 @@ def written(values, dialect, order, separators) -> bytes:
     return json.dumps({name: members[name] for name in order if name in members}, separators=separators).encode()
 
 
+@pytest.mark.further
 @given(
     st.data(),
     st.sampled_from(["call", "jsonrpc"]),
@@ -153,6 +159,7 @@ def test_a_learned_form_foretells_the_next_reply_of_that_server(data, dialect, o
     assert (reply.id, reply.result, reply.error) == (second[0], {"message": second[1], "number": second[2]}, None)
 
 
+@pytest.mark.further
 @given(digits_of_ids, texts, st.integers(0, 10**9), st.integers(0, 1000), st.integers(1, 255))
 def test_no_form_is_learned_from_a_reply_that_is_not_the_right_one(digits, text, number, place, flip):
     example = bytearray(written((digits, text, number), "call", ["id", "result", "error"], (",", ":")))
@@ -180,6 +187,7 @@ def test_a_reply_with_a_percent_sign_or_an_error_or_another_id_is_seen_through()
 payloads = st.binary(max_size=200) | st.integers(120, 140).map(bytes) | st.integers(65_530, 65_540).map(bytes)
 
 
+@pytest.mark.further
 @given(st.lists(payloads, max_size=6), st.sampled_from([FIN_TEXT, FIN_BINARY]))
 def test_whole_plain_frames_are_read_as_the_parser_reads_them(messages, first):
     data = b"".join(unmasked_frame(first, message) for message in messages)

@@ -206,6 +206,7 @@ def test_garbage_gives_a_message_or_a_remote_error_and_nothing_else(data: bytes)
             decode(data)
 
 
+@pytest.mark.further
 @settings(deadline=None)
 @given(
     st.builds(

@@ -204,6 +204,7 @@ class TestHandshake:
         with pytest.raises(RemoteProtocolError, match="unsupported peer version"):
             decode_hello(encode_hello(self.ONE._replace(version=2)))
 
+    @pytest.mark.further
     @given(st.binary(max_size=60))
     def test_garbage_is_one_error(self, data):
         for decode in (decode_hello, decode_proof):

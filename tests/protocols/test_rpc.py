@@ -161,6 +161,7 @@ def test_a_reply_of_another_shape_than_the_strict_dialects_is_refused(text: str,
     assert refused(text, "jsonrpc") == reason
 
 
+@pytest.mark.further
 @given(ids, json_values, st.booleans())
 def test_every_result_comes_back(id: Id, result: object, strict: bool):
     reply = RpcReply(id, result, None, strict)
@@ -181,6 +182,7 @@ REASONS = (
 )
 
 
+@pytest.mark.further
 @given(st.binary() | st.text() | members | st.lists(members), st.sampled_from(["call", "jsonrpc"]))
 def test_garbage_is_a_reply_or_one_clear_error(garbage: object, dialect: Dialect):
     text = garbage if isinstance(garbage, str | bytes) else rpc.dump_json(garbage)

@@ -110,6 +110,7 @@ plain = st.recursive(
 )
 
 
+@pytest.mark.further
 @given(st.lists(st.binary(max_size=30) | plain.map(msgpack.packb).map(encode_frame), max_size=5))
 def test_garbage_is_an_error_and_no_exception(chunks: list[bytes]) -> None:
     assert_survives(new_decoder(), chunks, 2**20)

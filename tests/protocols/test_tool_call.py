@@ -154,6 +154,7 @@ def test_call_too_large_is_our_mistake() -> None:
         tc.encode_call("r1", "echo", {"text": "x" * tc.MAX_CALL_BYTES})
 
 
+@pytest.mark.further
 @given(st.text() | st.recursive(st.none() | st.integers() | st.text(), st.lists).map(json.dumps))
 @settings(max_examples=100)
 @pytest.mark.slow

@@ -121,6 +121,7 @@ def test_a_number_that_cannot_be_compared_or_printed_is_damage(number: float) ->
     assert LoadInfo.from_json({"hub_lag_p99_s": number}).damaged == ["hub_lag_p99_s"]
 
 
+@pytest.mark.further
 def test_no_value_of_the_wrong_type_leaves_a_run_valid(run: RunDirectory) -> None:
     store(run, STORED)
     assert judge(run, write=False).verdict == VALID
@@ -132,6 +133,7 @@ def test_no_value_of_the_wrong_type_leaves_a_run_valid(run: RunDirectory) -> Non
             assert verdict.check("records").evidence["damaged"] == [path]
 
 
+@pytest.mark.extended
 @settings(max_examples=40)
 @given(st.sampled_from([steps for _, steps, _ in places(STORED)]), JSON)
 def test_any_value_at_any_place_is_judged_and_reported(run: RunDirectory, steps: tuple[Any, ...], value: Any) -> None:
@@ -143,6 +145,7 @@ def test_any_value_at_any_place_is_judged_and_reported(run: RunDirectory, steps:
     assert not list(differences(contents, contents))
 
 
+@pytest.mark.further
 def test_a_file_without_an_object_is_damaged(run: RunDirectory) -> None:
     store(run, [STORED])
     with pytest.raises(RunDirectoryError, match=RUN_JSON):
@@ -151,6 +154,7 @@ def test_a_file_without_an_object_is_damaged(run: RunDirectory) -> None:
     assert (verdict.verdict, list(verdict.check("records").evidence["damaged_files"])) == (UNKNOWN, [RUN_JSON])
 
 
+@pytest.mark.further
 def test_damage_reaches_an_export_and_is_found_in_its_header(run: RunDirectory, tmp_path: Path) -> None:
     file = tmp_path / "history.jsonl"
     store(run, replaced(["load", "lost_workers"], "w1"))

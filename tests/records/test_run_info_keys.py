@@ -5,6 +5,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 import swarmproof
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo
@@ -37,6 +39,7 @@ def test_the_search_for_untyped_uses_finds_each_form() -> None:
     assert sorted(untyped_uses(source)) == [1, 2, 3, 4]
 
 
+@pytest.mark.further
 def test_only_the_type_names_the_keys() -> None:
     package = Path(swarmproof.__file__).parent
     files = {str(path.relative_to(package)): path for path in package.rglob("*.py")}

@@ -62,6 +62,7 @@ def test_a_valid_run_lists_its_checks(valid: RunDirectory) -> None:
     assert len(re.findall("^verdict VALID ", text, re.MULTILINE)) == 1
 
 
+@pytest.mark.further
 def test_an_invalid_run_shows_the_counterexample(invalid: RunDirectory) -> None:
     text = render_report(invalid)
     assert "verdict INVALID " in text
@@ -70,6 +71,7 @@ def test_an_invalid_run_shows_the_counterexample(invalid: RunDirectory) -> None:
     assert "nearest fault: kill n1 at 4.002 s" in text
 
 
+@pytest.mark.further
 def test_an_unknown_run_says_what_is_missing(without_effect: RunDirectory) -> None:
     text = render_report(without_effect)
     assert "it did not take effect" in text
@@ -99,6 +101,7 @@ def test_a_log_in_another_encoding_gets_what_it_can_hold(broken_replies: RunDire
     assert b"reply on the wrong connection: 1 ? in envelope echo" in raw.getvalue()
 
 
+@pytest.mark.further
 def test_a_half_finished_run_is_reported_with_a_note(half_there: list[RunDirectory]) -> None:
     for run in half_there:
         text = render_report(run)
@@ -180,6 +183,7 @@ def test_a_breakers_way_is_told_by_time_and_reason_and_its_refusals_apart(tmp_pa
     assert len(lines) == 14
 
 
+@pytest.mark.further
 def test_figures_of_the_generator_that_are_none_are_said_to_be_unreadable(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     run.update_json("run.json", {"load": {"clocks": {"w": {"shared": False, "error_s": "soon"}}}})

@@ -39,6 +39,7 @@ def test_the_console_says_why(failing: RunDirectory) -> None:
     ]
 
 
+@pytest.mark.further
 def test_a_terminal_shows_markup_and_control_characters_as_text(failing: RunDirectory) -> None:
     screen = io.StringIO()
     print_report(failing, Console(file=screen, force_terminal=True, color_system=None, width=200))
@@ -46,6 +47,7 @@ def test_a_terminal_shows_markup_and_control_characters_as_text(failing: RunDire
     assert "\x1b[2J" not in screen.getvalue()
 
 
+@pytest.mark.further
 def test_the_page_has_them_escaped(failing: RunDirectory) -> None:
     page = render_html(read_contents(failing))
     assert 'id="failures"' in page
@@ -54,12 +56,14 @@ def test_the_page_has_them_escaped(failing: RunDirectory) -> None:
     assert "<script>alert" not in page
 
 
+@pytest.mark.further
 def test_a_run_without_failures_has_no_such_part(valid: RunDirectory) -> None:
     assert 'id="failures"' not in render_html(read_contents(valid))
     assert "\nfailed" not in render_report(valid)
     assert "what failed" not in render_junit(read_contents(valid))
 
 
+@pytest.mark.further
 def test_junit_has_them_with_the_suite_and_where_a_case_is_not_green(failing: RunDirectory) -> None:
     suite = ElementTree.fromstring(render_junit(read_contents(failing)))[0]
     told = suite.findtext("system-out") or ""

@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from locust.exception import CatchResponseError
@@ -88,6 +89,7 @@ def test_an_error_reads_as_in_locusts_own_table() -> None:
     assert errors_of(runner(refused))[0]["error"] == "ConnectionRefusedError(111, 'refused')"
 
 
+@pytest.mark.further
 def test_what_is_kept_is_bounded_and_complete() -> None:
     many = [
         StatsError("x", "y", f"{number} " + "z" * KEPT_CHARS * 2, occurrences=2) for number in range(KEPT_TEXTS + 9)

@@ -42,6 +42,7 @@ def same() -> list[Contents]:
     return [served(seed) for seed in range(6)]
 
 
+@pytest.mark.further
 def test_two_runs_of_the_same_server_never_fail(same: list[Contents]) -> None:
     limits = [read_change(text) for text in ("p50 > +10%", "p99{GET /} > +10%", "mean > +10%", "fail_ratio > +0.1%")]
     limits.append(read_change("rate < -5%"))

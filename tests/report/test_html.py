@@ -139,6 +139,7 @@ def test_markup_in_a_counterexample_or_a_fault_stays_text(invalid: RunDirectory)
     assert (drawn.tags, drawn.text) == (["g", "text"], markup * 2)
 
 
+@pytest.mark.further
 def test_a_half_finished_run_gets_a_page_that_says_so(half_there: list[RunDirectory]) -> None:
     for run in half_there:
         page = _Page(render_html(read_contents(run)))
@@ -178,6 +179,7 @@ def test_a_browser_draws_the_charts(valid: RunDirectory, tmp_path: Path) -> None
     assert "p99.9" in result.stdout
 
 
+@pytest.mark.further
 def test_the_verdict_is_a_sentence(
     valid: RunDirectory, invalid: RunDirectory, without_effect: RunDirectory, half_there: list[RunDirectory]
 ) -> None:
@@ -196,6 +198,7 @@ def test_a_valid_run_that_missed_a_limit_says_so_first(valid: RunDirectory) -> N
     assert "No violations found, but p99 is 9 ms." in render_html(contents)
 
 
+@pytest.mark.further
 def test_what_faults_cost_is_a_table_and_its_spread_by_kind(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     write_outages(run)
@@ -208,6 +211,7 @@ def test_what_faults_cost_is_a_table_and_its_spread_by_kind(tmp_path: Path) -> N
     assert "This run" in _Page(render_html(read_contents(run))).text
 
 
+@pytest.mark.further
 def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect: RunDirectory) -> None:
     run = made.valid_run(tmp_path)
     recorder = LatencyRecorder()
@@ -231,6 +235,7 @@ def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect:
     assert "healed" not in _Page(render_html(read_contents(without_effect))).text.split("target:")[1][:80]
 
 
+@pytest.mark.further
 def test_the_health_of_targets_and_generator_is_told(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     load = run.read_json("run.json").get("load", {})
@@ -253,6 +258,7 @@ def test_the_health_of_targets_and_generator_is_told(tmp_path: Path) -> None:
     assert "it is at its limit" in text
 
 
+@pytest.mark.further
 def test_a_breakers_changes_are_a_table_and_its_refusals_apart(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     assert "Circuit breakers" not in render_html(read_contents(run))

@@ -3,6 +3,8 @@
 from pathlib import Path
 from xml.etree import ElementTree
 
+import pytest
+
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_junit
 from swarmproof.report.contents import read_contents
@@ -62,6 +64,7 @@ def test_bytes_of_a_server_do_not_break_the_file(tmp_path: Path) -> None:
     assert suite.find("testcase/failure") is not None
 
 
+@pytest.mark.further
 def test_a_run_that_was_never_judged_is_an_error(half_there: list[RunDirectory]) -> None:
     for run in half_there:
         assert suite_of(run).get("tests") is not None

@@ -60,6 +60,7 @@ def test_an_error_after_the_verdict_changes_the_headline(valid):
     assert "HARNESS ERROR" in on_a_terminal(valid, ["cannot write report.html"])
 
 
+@pytest.mark.further
 @pytest.mark.slow
 def test_a_summary_that_cannot_be_written_is_a_harness_error_in_the_other_outputs(tmp_path, capsys):
     run = made.valid_run(tmp_path)

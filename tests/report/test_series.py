@@ -67,6 +67,7 @@ def test_a_second_that_the_load_filled_in_part_is_no_lull(tmp_path: Path) -> Non
     assert ok[4:] == [0, 1]
 
 
+@pytest.mark.further
 def test_leaders_as_recorded_win_over_what_faults_tell(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     start_ns = read_contents(run).start_ns
@@ -102,6 +103,7 @@ def test_a_fault_is_a_band_until_its_heal(tmp_path: Path) -> None:
     assert [band["healed"] for band in bands] == [7.0, 12.0, 7.0, None, None]
 
 
+@pytest.mark.further
 def test_arrivals_are_those_of_the_schedule(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     assert arrivals(read_contents(run)) == {}, "a closed load offers nothing"

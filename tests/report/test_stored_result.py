@@ -44,6 +44,7 @@ def test_another_claim_replaces_the_verdict_but_no_report(tmp_path: Path, capsys
     assert judge(run, claims="no lost writes").verdict == run.read_json("verdict.json")["verdict"] == VALID
 
 
+@pytest.mark.further
 def test_a_check_can_leave_the_stored_result_alone(tmp_path: Path) -> None:
     run = run_with_stale_read(tmp_path, "linearizable")
     judge(run)

@@ -44,6 +44,7 @@ def supervisor(folder: Path, **targets: dict[str, Any]) -> Supervisor:
     return Supervisor(RunDirectory.create(folder / "runs", "test"), tables, seed=1, say=lambda _: None)
 
 
+@pytest.mark.extended
 def test_instances_have_their_own_files_and_links(tmp_path: Path) -> None:
     original = b"{n} {name} {port}\r\n\xe9 ${host} {{name}}"
     (tmp_path / "page").write_bytes(original)
@@ -69,6 +70,7 @@ def test_instances_have_their_own_files_and_links(tmp_path: Path) -> None:
     assert (tmp_path / "page").read_bytes() == original
 
 
+@pytest.mark.further
 def test_a_worker_from_our_environment_keeps_its_braces(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     command = ["python", "-uc", "import time; print('{n} {{name}} {host} {files}'); time.sleep(300)"]
@@ -79,6 +81,7 @@ def test_a_worker_from_our_environment_keeps_its_braces(tmp_path: Path, monkeypa
         wait_until(lambda: target.members[0].process.last_lines() == ["{n} {{name}} {host} {files}"], "its output", 60)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("keys", "error"),
     [
@@ -105,6 +108,7 @@ def write_plan(folder: Path, **keys: object) -> None:
     (folder / "page").write_text(f"{{name}} {SECRET}")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_a_signal_during_before_leaves_nothing(number: signal.Signals, tmp_path: Path) -> None:
     write_plan(tmp_path, before="sh -c 'sleep 300 & echo $! {files} > new; mv new step; wait'")

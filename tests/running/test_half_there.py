@@ -77,6 +77,7 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     return call
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "damage", [one if one == "noise" else pytest.param(one, marks=pytest.mark.extended) for one in DAMAGES]
 )
@@ -103,6 +104,7 @@ def test_a_damaged_file_is_told_and_the_rest_is_shown(
     assert code == (2 if name.startswith(("operations/", "run.json")) else 1), text
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "arguments", [("report",), ("check",), ("export",), ("compare", "{whole}"), ("report", "{whole}")]
 )
@@ -125,6 +127,7 @@ def test_what_is_no_run_is_refused_with_a_sentence(
         assert sentence in text
 
 
+@pytest.mark.further
 def test_a_run_that_is_still_going_is_told_apart_from_one_that_crashed(
     whole: Path, tmp_path: Path, command: Callable[..., tuple[int, str]]
 ) -> None:

@@ -46,6 +46,7 @@ def check(path: Path) -> tuple[int, str, float]:
     return done.returncode, said, int(peak_kb.split()[0]) / 1024
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("second", "why"),
     [
@@ -65,6 +66,7 @@ def test_a_bad_line_is_told_with_its_place(tmp_path: Path, second: str, why: str
     assert "Traceback" not in said
 
 
+@pytest.mark.further
 def test_a_line_of_a_gigabyte_is_refused_in_flat_memory(tmp_path: Path) -> None:
     path = tmp_path / "history.jsonl"
     path.write_text(json.dumps(PUT) + "\n")
@@ -76,6 +78,7 @@ def test_a_line_of_a_gigabyte_is_refused_in_flat_memory(tmp_path: Path) -> None:
     assert peak_mb < MOST_MB
 
 
+@pytest.mark.further
 def test_a_file_of_another_kind_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "history.jsonl"
     path.write_bytes(bytes(range(256)) * 100)

@@ -61,6 +61,7 @@ def test_the_scenario_of_one_target_takes_the_one_of_its_kind_or_the_host() -> N
     assert hosts_for("f00d", [ENVELOPE, F00D], "tcp://10.0.0.1:9500") == {"host": "tcp://10.0.0.1:9500"}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", ["mixed.py", "f00d.py", "load.py"])
 def test_a_users_own_file_is_not_taken_for_the_scenario_of_its_name(name: str, tmp_path: Path) -> None:
     own = tmp_path / name
@@ -86,6 +87,7 @@ def test_a_host_must_lead_to_the_run_if_its_targets_have_only_routed_ports() -> 
         refuse_unrouted_host("http://127.0.0.1:19011", {}, [routed])
 
 
+@pytest.mark.further
 @pytest.mark.slow
 def test_a_copy_of_a_scenario_keeps_its_options(tmp_path: Path) -> None:
     source = import_module("swarmproof.locustfiles.hostile").__file__

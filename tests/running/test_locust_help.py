@@ -29,6 +29,7 @@ def test_the_help_of_a_scenario_shows_our_options(command: tuple[str, ...]) -> N
     assert done.stderr == ""
 
 
+@pytest.mark.extended
 def test_options_of_somebody_elses_locustfile_are_shown_and_ours_are_not(tmp_path: Path) -> None:
     (tmp_path / "locustfile.py").write_text(
         "from locust import events\n"

@@ -137,6 +137,7 @@ def post(port: int, route: str) -> bool:
     return False
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "number", "lost"),
     [

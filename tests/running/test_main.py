@@ -25,6 +25,7 @@ def test_on_windows_it_is_one_sentence() -> None:
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("module", ["swarmproof", "swarmproof.commands.cli"])
 def test_it_starts_as_a_module(module: str) -> None:
     done = subprocess.run(
@@ -54,10 +55,12 @@ def heavy_imports(*arguments: str) -> set[str]:
     return HEAVY.intersection(done.stderr.split())
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("arguments", ["--help", "run --help", "capacity -h", "--version"])
 def test_help_and_version_import_no_heavy_library(arguments: str) -> None:
     assert heavy_imports(*arguments.split()) == set()
 
 
+@pytest.mark.further
 def test_a_command_that_reads_plans_imports_what_it_needs() -> None:
     assert "pydantic" in heavy_imports("plans")

@@ -91,6 +91,7 @@ def imports(folder: Path) -> int:
     return len((folder / "imports").read_text()) if (folder / "imports").exists() else 0
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [["--dry-run"], pytest.param([], marks=pytest.mark.extended)], ids=["dry", "run"])
 def test_the_command_resolves_each_part_once(options: list[str], tmp_path: Path) -> None:
@@ -129,12 +130,14 @@ def test_an_imported_shape_ends_a_run_without_a_run_time(tmp_path: Path) -> None
     assert done.returncode == 0, done
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_the_word_shape_is_no_shape_and_nothing_is_started(tmp_path: Path) -> None:
     done = swarmproof("run", write_plan(tmp_path, MENTIONED), directory=tmp_path)
     assert (done.returncode, "run_time" in done.stderr, (tmp_path / "runs").exists()) == (3, True, False), done
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize("extra", [IMPORTED, MENTIONED], ids=["shape", "no shape"])
 def test_a_dry_run_says_whether_a_shape_ends_the_load(extra: str, tmp_path: Path) -> None:

@@ -82,6 +82,7 @@ def test_a_cluster_that_loses_its_leader_twice_is_judged_valid(tmp_path: Path) -
     assert run.file("report.html").stat().st_size
 
 
+@pytest.mark.extended
 def test_a_fault_that_is_never_due_makes_the_verdict_unknown(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "-t", "3s", *LIGHT, "--fault", "kill envelope @60s", directory=tmp_path)
     assert done.returncode == 2, done.stdout + done.stderr
@@ -160,6 +161,7 @@ def test_down_ends_a_run_like_ctrl_c(tmp_path: Path) -> None:
     command.close()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("number", "code"),
     [pytest.param(signal.SIGTERM, 143, marks=pytest.mark.extended), (signal.SIGKILL, -signal.SIGKILL)],
@@ -196,6 +198,7 @@ def test_a_worker_that_is_lost_is_a_failure_of_the_harness(tmp_path: Path) -> No
     command.close()
 
 
+@pytest.mark.extended
 def test_a_locustfile_that_cannot_be_imported_is_one_sentence(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text("import no_such_module\n")
     (tmp_path / "mine.toml").write_text(
@@ -207,6 +210,7 @@ def test_a_locustfile_that_cannot_be_imported_is_one_sentence(tmp_path: Path) ->
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("load", "sentence"),
     [
@@ -223,6 +227,7 @@ def test_a_plan_that_cannot_be_run_is_one_sentence(load: str, sentence: str, tmp
     assert done.stderr.startswith(f"error: {sentence}"), done.stderr
 
 
+@pytest.mark.extended
 def test_a_plan_without_a_run_time_asks_for_one(tmp_path: Path) -> None:
     (tmp_path / "mine.toml").write_text('[[target]]\nkind = "envelope"\n[load]\nlocustfile = "envelope"\n')
     done = swarmproof("run", "mine.toml", directory=tmp_path)
@@ -230,6 +235,7 @@ def test_a_plan_without_a_run_time_asks_for_one(tmp_path: Path) -> None:
     assert "the plan has no run_time" in done.stderr
 
 
+@pytest.mark.extended
 def test_the_web_ui_is_served_and_the_run_ends_with_ctrl_c(tmp_path: Path) -> None:
     import urllib.request
 

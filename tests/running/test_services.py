@@ -13,6 +13,8 @@ from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.process import State
 
+pytestmark = pytest.mark.further
+
 SERVE = "echo up; while :; do sleep 0.05; done"
 
 

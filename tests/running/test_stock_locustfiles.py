@@ -190,6 +190,7 @@ restart_after = "500ms"
     assert run.file(JUNIT_XML).exists()
 
 
+@pytest.mark.extended
 def test_a_locustfile_in_place_of_a_plan_runs_until_its_shape_ends(project: Path, server: None) -> None:
     with (project / "locustfile.py").open("a") as file:
         file.write(SHAPE)
@@ -270,6 +271,7 @@ def test_the_host_of_the_command_line_is_for_all_classes(project: Path, server: 
     assert last_run(project).read_json(RUN_JSON)["load"]["host"] == host
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "says"),
     [

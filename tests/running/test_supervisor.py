@@ -47,6 +47,7 @@ def status(directory: Path) -> dict[str, dict[str, object]]:
     return {row["name"]: row for row in reply["targets"]}
 
 
+@pytest.mark.extended
 def test_up_shows_addresses_and_status_fault_heal_and_down_act_on_it(up: Up, tmp_path: Path) -> None:
     port = free_ports(1)[0]
     command = up(f"envelope:{port}")
@@ -102,6 +103,7 @@ def test_a_cluster_shows_its_roles_and_loses_its_leader_on_command(up: Up, tmp_p
     assert swarmproof("down", directory=tmp_path).returncode == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "number",
     [
@@ -150,6 +152,7 @@ def test_a_target_that_crashes_is_reported_at_once_and_the_others_stay(up: Up, t
     assert_all_gone(command, tmp_path)
 
 
+@pytest.mark.further
 def test_a_port_in_use_is_one_sentence_and_nothing_stays(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
@@ -161,6 +164,7 @@ def test_a_port_in_use_is_one_sentence_and_nothing_stays(tmp_path: Path) -> None
     assert not (tmp_path / "runs" / "latest" / CONTROL_SOCKET).exists()
 
 
+@pytest.mark.extended
 def test_ctrl_c_while_targets_start_leaves_nothing(tmp_path: Path) -> None:
     command = Command("up", directory=tmp_path)
     command.read_until("envelope ready")
@@ -193,6 +197,7 @@ def test_links_can_be_cut_on_command_and_die_with_the_supervisor(up: Up, tmp_pat
     wait_until(lambda: not list(run.glob("nodes/links/*.sock")), "the proxy's socket to be removed")
 
 
+@pytest.mark.further
 def test_links_end_with_a_signal_and_a_proxy_that_dies_is_reported(up: Up, tmp_path: Path) -> None:
     command = up("--links", "envelope")
     (proxy,) = [line for line in processes_with(command.mark) if "swarmproof.targets.network.proxy" in line]

@@ -49,6 +49,7 @@ def full_disk(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
     return fill
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("ending", "unwritten"), [("", VERDICT_JSON), (".html", REPORT_HTML), (".xml", JUNIT_XML)])
 def test_what_is_proven_outranks_what_cannot_be_written(
     ending: str, unwritten: str, tmp_path: Path, full_disk: Callable[[str], None], capsys: pytest.CaptureFixture[str]
@@ -75,6 +76,7 @@ def test_check_judges_what_it_may_only_read(
     assert f"warning: cannot write {VERDICT_JSON} into {run.path}: No space left" in capsys.readouterr().err
 
 
+@pytest.mark.extended
 def test_a_lie_is_told_though_the_report_has_no_room(tmp_path: Path) -> None:
     plan = tmp_path / "plan.toml"
     plan.write_text(

@@ -39,6 +39,7 @@ MALFORMED = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("what", MALFORMED)
 def test_malformed_bytes_close_that_connection_with_one_log_line(what: str) -> None:
     data, reason = MALFORMED[what]
@@ -125,6 +126,7 @@ def good_client(address: Address, number: int) -> int:
     return failures
 
 
+@pytest.mark.further
 def test_good_clients_see_no_failure_beside_hostile_ones() -> None:
     limits = ["--max-clients", "1000", "--idle-timeout", "2", "--write-timeout", "1.5"]
     with ServerProcess("envelope", *limits) as server:
@@ -148,6 +150,7 @@ def test_good_clients_see_no_failure_beside_hostile_ones() -> None:
         assert good_client(server.address, 99) == 0
 
 
+@pytest.mark.further
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(data=st.binary(max_size=400), framed=st.booleans(), cut=st.integers(0, 400))
 def test_garbage_never_ends_the_server(attacked: ServerProcess, data: bytes, framed: bool, cut: int) -> None:
@@ -167,6 +170,7 @@ def test_server_after_garbage_still_answers(attacked: ServerProcess) -> None:
         assert client.echo(1, b"well").payload == b"well"
 
 
+@pytest.mark.further
 def test_flood_of_malformed_clients_is_counted_in_full_but_logged_within_a_budget() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")
@@ -179,6 +183,7 @@ def test_flood_of_malformed_clients_is_counted_in_full_but_logged_within_a_budge
         assert len(server.log()) < 200_000
 
 
+@pytest.mark.further
 def test_replies_that_nobody_reads_are_bounded_and_others_hear_busy() -> None:
     """Only so many bytes of replies may wait; a request beyond that is told `server busy`, not queued."""
     held_limit = 600_000
@@ -210,6 +215,7 @@ def test_replies_that_nobody_reads_are_bounded_and_others_hear_busy() -> None:
             wait_until(room, "room when the deaf have gone")
 
 
+@pytest.mark.further
 def test_flood_of_connections_is_turned_away_and_the_served_ones_notice_nothing() -> None:
     with ServerProcess("envelope", "--max-clients", "5", "--idle-timeout", "60") as server:
         with EnvelopeClient(server.address) as good:
@@ -227,6 +233,7 @@ def test_flood_of_connections_is_turned_away_and_the_served_ones_notice_nothing(
         wait_until(lambda: psutil.Process(server.pid).num_fds() < 30, "every connection gone")
 
 
+@pytest.mark.further
 def test_memory_does_not_grow_with_finished_connections() -> None:
     with ServerProcess("envelope") as server:
 

@@ -13,6 +13,7 @@ from tests.servers.clients import EnvelopeClient, RawClient, http_json, http_req
 from tests.support.processes import ServerProcess
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", ["envelope", "f00d", "websocket_echo", "websocket_rpc"])
 def test_metrics_are_prometheus_text(name: str) -> None:
     with ServerProcess(name, "--metrics-port", "0") as server:
@@ -24,6 +25,7 @@ def test_metrics_are_prometheus_text(name: str) -> None:
         assert all(line.startswith("# HELP ") for line in text.splitlines() if line.startswith("# H"))
 
 
+@pytest.mark.further
 def test_clients_are_listed_with_their_own_counters() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")
@@ -50,6 +52,7 @@ def test_a_list_of_clients_that_is_cut_says_how_many_are_missing() -> None:
     assert (len(of_two_workers), of_two_workers[-1]) == (2 * MAX_LISTED_CLIENTS + 1, {"not_listed": 14})
 
 
+@pytest.mark.further
 def test_metrics_port_in_use_is_one_sentence_and_exit_code_3() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         taken = server.logged_address("metrics_listening")[1]
@@ -57,6 +60,7 @@ def test_metrics_port_in_use_is_one_sentence_and_exit_code_3() -> None:
             ServerProcess("envelope", "--metrics-port", str(taken))
 
 
+@pytest.mark.further
 def test_rude_visitors_do_not_end_the_server() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")

@@ -1,11 +1,12 @@
 """The CI job that runs a test. `pytest --job NAME` selects its tests, and every test belongs to exactly one."""
 
 from collections.abc import Collection
+from random import Random
 
 import pytest
 
 #: Markers that take a test out of the main suite, into the job of that name. The first that a test has decides.
-MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended", "root")
+MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended", "root", "further")
 MAIN = "main"
 JOBS = (MAIN, *MARKERS)
 
@@ -19,8 +20,29 @@ def job_of(markers: Collection[str]) -> str:
     return next((marker for marker in MARKERS if marker in markers), MAIN)
 
 
+def _job_of_item(item: pytest.Item) -> str:
+    return job_of({marker.name for marker in item.iter_markers()})
+
+
+def divide_cases(cases: list[pytest.Function]) -> None:
+    """Apply `extended_except` and `sample` to the cases of one parametrized test."""
+    if marker := cases[0].get_closest_marker("extended_except"):
+        # Otherwise, renaming a case would remove it from `make test`.
+        if unknown := set(marker.args) - {case.callspec.id for case in cases}:
+            raise pytest.Collector.CollectError(f"{cases[0].originalname} has no cases {sorted(unknown)}")
+        for case in cases:
+            if case.callspec.id not in marker.args:
+                case.add_marker(pytest.mark.extended)
+    if marker := cases[0].get_closest_marker("sample"):
+        # The first case is usually the plainest. Evenly spaced others could all share one parameter of a product.
+        others = [case for case in cases if _job_of_item(case) == MAIN][1:]
+        Random(cases[0].originalname).shuffle(others)
+        for case in others[marker.args[0] - 1 :]:
+            case.add_marker(pytest.mark.further)
+
+
 def select(config: pytest.Config, items: list[pytest.Item]) -> None:
     if wanted := config.getoption("job"):
-        is_wanted = [job_of({marker.name for marker in item.iter_markers()}) == wanted for item in items]
+        is_wanted = [_job_of_item(item) == wanted for item in items]
         config.hook.pytest_deselected(items=[item for item, keep in zip(items, is_wanted, strict=True) if not keep])
         items[:] = [item for item, keep in zip(items, is_wanted, strict=True) if keep]

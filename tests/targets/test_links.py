@@ -51,6 +51,7 @@ def test_a_link_carries_until_the_board_stops(link_control: LinkControl, echo: E
     wait_until(lambda: is_free(port), "the port to be free")
 
 
+@pytest.mark.further
 def test_toxics_of_two_owners_add_up_and_go_one_by_one(link_control: LinkControl, echo: EchoServer) -> None:
     (port,) = free_ports(1)
     link_control.open(LOOPBACK, [LinkPlan(NAME, port, echo.address[1])])
@@ -72,6 +73,7 @@ def test_toxics_of_two_owners_add_up_and_go_one_by_one(link_control: LinkControl
         assert receive(sock, 10) == b"0123456789"
 
 
+@pytest.mark.further
 def test_connections_are_reset_on_request(link_control: LinkControl, echo: EchoServer) -> None:
     (port,) = free_ports(1)
     link_control.open(LOOPBACK, [LinkPlan(NAME, port, echo.address[1])])
@@ -80,6 +82,7 @@ def test_connections_are_reset_on_request(link_control: LinkControl, echo: EchoS
         assert link_control.reset_connections([NAME]) == 1
 
 
+@pytest.mark.further
 def test_a_link_can_be_opened_again_elsewhere(link_control: LinkControl, echo: EchoServer) -> None:
     ports = free_ports(2)
     for port, framed in zip(ports, (True, False), strict=True):
@@ -91,6 +94,7 @@ def test_a_link_can_be_opened_again_elsewhere(link_control: LinkControl, echo: E
         assert receive(sock, 1) == b"x"
 
 
+@pytest.mark.further
 def test_mistakes_are_sentences(link_control: LinkControl, echo: EchoServer) -> None:
     with pytest.raises(TargetNotStarted, match=r"cannot listen on 127\.0\.0\.1:\d+: .*in use"):
         link_control.open(LOOPBACK, [LinkPlan(NAME, echo.address[1], 1)])
@@ -106,6 +110,7 @@ def test_mistakes_are_sentences(link_control: LinkControl, echo: EchoServer) -> 
         link_control.counters()
 
 
+@pytest.mark.further
 def test_only_the_first_message_of_each_caller_is_rewritten(link_control: LinkControl, echo: EchoServer) -> None:
     (port,) = free_ports(1)
     link_control.open(LOOPBACK, [LinkPlan(NAME, port, echo.address[1], rewrite=(b"here", b"there"))])

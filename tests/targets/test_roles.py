@@ -61,6 +61,7 @@ def test_a_log_counts_whole_lines_of_the_current_process(tmp_path: Path) -> None
     assert source.ask().role == "follower"
 
 
+@pytest.mark.further
 @settings(max_examples=200, derandomize=True, deadline=None)
 @given(
     st.sampled_from([r"leads (\d)", r"^leads? (\d)$", r"leads (\d)|won", r"(?i)LEADS\s+(\d)", r"leadx{0}s (\d)\Z"]),

@@ -29,6 +29,7 @@ def listener(around: Surroundings, **options: object) -> CommandTarget:
     return CommandTarget([sys.executable, "-c", LISTENER], around, name="mine", **options)  # type: ignore[arg-type]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", SCHEMES)
 def test_each_reference_server_answers_at_its_address_when_started(kind: str, around: Surroundings) -> None:
     target = ServerTarget(kind, around)
@@ -42,6 +43,7 @@ def test_each_reference_server_answers_at_its_address_when_started(kind: str, ar
     assert is_free(address.port)
 
 
+@pytest.mark.further
 def test_a_server_that_was_killed_comes_back_on_the_same_port(around: Surroundings) -> None:
     target = ServerTarget("envelope", around)
     target.start()
@@ -62,6 +64,7 @@ def test_a_port_in_use_is_one_sentence_and_nothing_runs(around: Surroundings) ->
     assert target.members[0].process.state is State.NOT_STARTED
 
 
+@pytest.mark.further
 def test_a_free_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) -> None:
     target = ServerTarget("envelope", around)
     first = target.members[0].port
@@ -82,6 +85,7 @@ def test_nothing_accepts_at_a_host_that_can_be_no_name(host: str) -> None:
     assert not accepts(host, 9000)
 
 
+@pytest.mark.further
 def test_a_command_is_ready_when_its_port_accepts(around: Surroundings) -> None:
     target = listener(around)
     target.start()
@@ -137,6 +141,7 @@ def page_server(around: Surroundings, page: str, **options: Any) -> CommandTarge
     return CommandTarget(command, around, name="mine", ready=ready, cwd=around.nodes_dir, **options)
 
 
+@pytest.mark.further
 def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None:
     target = page_server(around, "/")
     target.start()

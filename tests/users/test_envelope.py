@@ -61,6 +61,7 @@ def test_a_server_at_capacity_says_so_in_the_failure_table(tmp_path: Path) -> No
     assert result.exit_code == 1
 
 
+@pytest.mark.extended
 def test_the_reference_server_at_capacity_is_understood(tmp_path: Path) -> None:
     with ServerProcess("envelope", "--max-clients", "2") as server:
         result = run_locust(
@@ -71,6 +72,7 @@ def test_the_reference_server_at_capacity_is_understood(tmp_path: Path) -> None:
     assert result.requests("echo") > 100
 
 
+@pytest.mark.extended
 def test_a_log_message_goes_one_way(tmp_path: Path) -> None:
     scenario = tmp_path / "log_scenario.py"
     scenario.write_text(

@@ -26,6 +26,7 @@ def value(name: str, **labels: str) -> float | None:
 times_ns = st.lists(st.one_of(st.integers(1, 10**10), st.sampled_from(LATENCY_BOUNDS_NS)), min_size=1, max_size=50)
 
 
+@pytest.mark.further
 @given(times_ns)
 def test_latencies_are_in_the_buckets_that_the_library_would_have_chosen(latencies_ns: list[int]) -> None:
     f00d_metrics.start_anew()

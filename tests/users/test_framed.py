@@ -41,6 +41,7 @@ def test_a_protocol_of_ones_own_runs_with_many_requests_in_flight(tmp_path: Path
     assert "line capitals" in (result.run.path / "requests.csv").read_text()
 
 
+@pytest.mark.extended
 def test_its_own_check_and_the_cores_checks_find_what_is_wrong(tmp_path: Path) -> None:
     with LineServer((LOWER, TWICE, GARBAGE), quota=QUOTA) as server:
         host = f"tcp://127.0.0.1:{server.port}"
@@ -89,6 +90,7 @@ def keep_numbers_in_doubles(sock: Any, _: Any) -> None:
             sock.sendall(codec.encode(int(float(request_id)), text))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("engine", [False, True], ids=["scripted", "engine"])
 def test_a_server_that_keeps_numbers_in_doubles_gives_ids_back_unchanged(engine: bool) -> None:
     server = StreamServer(("127.0.0.1", 0), keep_numbers_in_doubles)

@@ -33,6 +33,7 @@ def test_good_users_see_no_failure_while_hostile_ones_attack(tmp_path: Path) -> 
             assert result.requests(good) > 20, good
 
 
+@pytest.mark.extended
 def test_a_server_that_holds_silent_clients_open_is_told(tmp_path: Path) -> None:
     scenario = tmp_path / "vandals.py"
     scenario.write_text(

@@ -88,6 +88,7 @@ def test_when_all_refuse_it_is_told_by_name(names: list[Place]) -> None:
             assert ("connect", "connection refused: nothing listens at the host's port") in told.bad
 
 
+@pytest.mark.further
 def test_no_attempt_goes_on_after_the_deadline() -> None:
     with (
         silence() as (host, port),

@@ -108,6 +108,7 @@ class Recorder(MisbehavingServer):
         self.send(peer, b"ACK")
 
 
+@pytest.mark.further
 def test_packet_format_validation(unique_device_id: str, performance_tracker: Track) -> None:
     """Validates exact Phase 0 packet structure."""
     with Recorder() as recorder:
@@ -124,6 +125,7 @@ def test_packet_format_validation(unique_device_id: str, performance_tracker: Tr
     performance_tracker(result["happy_ms"])
 
 
+@pytest.mark.further
 def test_retry_intermittent_connection_failure(device: ServerProcess, unique_device_id: str) -> None:
     """Retry when first connection fails."""
     switch(device, "DISCONNECT,SUCCESS")
@@ -134,6 +136,7 @@ def test_retry_intermittent_connection_failure(device: ServerProcess, unique_dev
     assert result["happy_ms"] == []  # a retry is no happy path
 
 
+@pytest.mark.further
 def test_retry_intermittent_timeout(device: ServerProcess, unique_device_id: str) -> None:
     """Retry when first attempt times out."""
     switch(device, "TIMEOUT,SUCCESS")
@@ -161,6 +164,7 @@ def test_all_attempts_timeout(device: ServerProcess, unique_device_id: str) -> N
     assert result["happy_ms"] == []
 
 
+@pytest.mark.further
 def test_connection_refused(unique_device_id: str) -> None:
     """Failure when no server is listening."""
     with socket.socket() as bound:  # bound and not listening: nobody else can take the port
@@ -201,6 +205,7 @@ def test_connection_closed_after_the_packet_was_taken(unique_device_id: str) -> 
     assert result["samples"]["tcp_comm_packet_retransmit_total|connection_failed"] == 1
 
 
+@pytest.mark.further
 def test_metrics_endpoint_accessible(
     device: ServerProcess, unique_device_id: str, unique_metrics_port: int, performance_tracker: Track
 ) -> None:

@@ -24,7 +24,7 @@ class TiringServer(LineServer):
             peer.received.clear()
 
 
-@pytest.mark.extended_except("options0")
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [(), ("--depth", "2"), ("--stop-timeout", "1")])
 def test_what_is_left_unanswered_is_told_with_the_time_it_waited(tmp_path: Path, options: tuple[str, ...]) -> None:
     with TiringServer() as server:

@@ -91,6 +91,7 @@ def test_a_finding_is_in_doubt_only_if_it_rests_on_an_injected_status(
 COPIES = st.sampled_from([1, 1, 1, 0, 2, 3])
 
 
+@pytest.mark.further
 @settings(max_examples=80, deadline=None, derandomize=True)
 @given(st.lists(st.tuples(st.sampled_from([OK, OK, INFO, FAIL]), COPIES, COPIES), max_size=6), st.data())
 def test_counts_equal_those_of_a_naive_model(tmp_path_factory, rows, data):

@@ -26,6 +26,7 @@ def test_two_hundred_hostile_clients_attack_and_no_good_one_fails() -> None:
         assert any(re.match(rf"{kind} +\d+  ", line) for line in lines), kind
 
 
+@pytest.mark.further
 def test_the_option_alone_means_one_of_each_kind() -> None:
     command = [sys.executable, "-m", "swarmproof.commands.cli", "integration-test", "--clients", "3", "--frames", "5"]
     done = subprocess.run(
@@ -48,6 +49,7 @@ def test_a_server_without_timeouts_holds_silent_clients_open(monkeypatch: pytest
     assert any(f"NOT HANDLED  {PARTIAL_HEADER}: {HELD_OPEN.how}" in line for line in lines)
 
 
+@pytest.mark.further
 def test_a_good_client_that_is_lied_to_under_attack_fails_the_test(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "PATIENCE_ROOM_S", 0.5)
     lines: list[str] = []

@@ -43,6 +43,7 @@ def write_plan(folder: Path, nodes: int) -> None:
     (folder / "plan.toml").write_text(start.replace("nodes = 3", f"nodes = {nodes}"))
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("nodes", "arguments"), [(1, ["plan.toml"]), (3, ["plan.toml", "--ports=1,2,3"]), (3, ["--within=1"])]
 )

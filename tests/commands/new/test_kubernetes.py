@@ -26,6 +26,7 @@ def write_manifests(folder: str) -> None:
     Path(folder, "app.json").write_text(json.dumps(listed(*objects)))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("folder", "given"), [(".", None), ("deploy/k8s", None), ("k8s", Path("k8s/app.json"))])
 def test_the_plan_lacks_only_its_context(folder: str, given: Path | None) -> None:
     write_manifests(folder)

@@ -123,6 +123,7 @@ MQTT = "class Sensor(MqttUser):\n    host = 'localhost'\n    port = 1884\n"
 GRPC = "class Greeter(GrpcUser):\n    host: str = 'localhost:50051'\n"
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("text", "command", "given", "host", "port"),
     [
@@ -153,6 +154,7 @@ def test_a_host_that_is_no_address_is_refused(host: str, script: Path) -> None:
         plan_text(script, "./serve", host, script.parent)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("command", "warns"), [("gitea web -c app.ini", True), ("gitea web --port {port}", False)])
 def test_a_guessed_port_gets_a_warning(command: str, warns: bool, tmp_path: Path) -> None:
     (tmp_path / "locustfile.py").write_text("import locust\n")

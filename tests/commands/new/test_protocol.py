@@ -41,6 +41,7 @@ def test_its_scenario_runs_under_plain_locust_in_engine_mode(written: Path) -> N
         server.close()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "sentence"),
     [
@@ -69,6 +70,7 @@ def test_a_good_name_is_welcome() -> None:
         check_name(name)
 
 
+@pytest.mark.further
 def test_an_existing_file_is_left_as_it_is_and_nothing_is_written_beside_it(tmp_path: Path) -> None:
     (tmp_path / "plan.toml").write_text("mine")
     done = swarmproof("new", "protocol", "lines", "--directory", ".", directory=tmp_path)
@@ -77,6 +79,7 @@ def test_an_existing_file_is_left_as_it_is_and_nothing_is_written_beside_it(tmp_
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("plan.toml", "mine")]
 
 
+@pytest.mark.further
 def test_a_folder_that_is_a_file_is_told(tmp_path: Path) -> None:
     (tmp_path / "lines").write_text("mine")
     done = swarmproof("new", "protocol", "lines", directory=tmp_path)

@@ -12,6 +12,7 @@ def written(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     return write_new(request.param, tmp_path_factory.mktemp("elsewhere"))
 
 
+@pytest.mark.further
 def test_it_writes_a_folder_of_small_files(written: Written) -> None:
     assert {path.name for path in written.folder.iterdir()} == written.files
     assert [path.name for path in written.folder.iterdir() if "$" in path.read_text(encoding="utf-8")] == []
@@ -19,6 +20,7 @@ def test_it_writes_a_folder_of_small_files(written: Written) -> None:
     assert line in (written.folder / file).read_text(encoding="utf-8")
 
 
+@pytest.mark.sample(1)
 def test_what_it_writes_is_in_good_order(written: Written) -> None:
     rules = ["--select", "E,F,W,B,C4,UP,SIM,PL,RUF,PT,RET,PERF", "--ignore", "PLR2004"]
     for rest in (["check", *rules], ["format", "--check"]):
@@ -33,12 +35,14 @@ def test_the_tests_that_it_writes_pass(written: Written) -> None:
     assert " passed" in done.stdout
 
 
+@pytest.mark.further
 def test_files_that_exist_are_left_alone(written: Written) -> None:
     done = run("swarmproof.commands.cli", "new", written.kind, written.folder.name, directory=written.folder.parent)
     assert done.returncode == 3
     assert "already exists and was not changed" in done.stderr
 
 
+@pytest.mark.further
 def test_a_name_that_cannot_be_is_refused(written: Written, tmp_path: Path) -> None:
     done = run("swarmproof.commands.cli", "new", written.kind, "My-Own", directory=tmp_path)
     assert done.returncode == 3

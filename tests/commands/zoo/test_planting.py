@@ -32,6 +32,7 @@ def start(server: str, *options: str, switch: str = "") -> subprocess.CompletedP
     )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_a_bug_without_the_second_switch_is_refused_in_one_sentence(server: str) -> None:
     done = start(server, "--bug", next(iter(BUGS_OF[server])))
@@ -41,11 +42,13 @@ def test_a_bug_without_the_second_switch_is_refused_in_one_sentence(server: str)
     assert "SWARMPROOF_ZOO=1" in done.stderr
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("switch", ["0", "true", "yes"])
 def test_the_switch_is_on_at_1_and_at_nothing_else(switch: str) -> None:
     assert start("envelope", "--bug", "wrong-version", switch=switch).returncode == 3
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_an_unknown_bug_is_refused_with_the_names_that_there_are(server: str) -> None:
     done = start(server, "--bug", "bedbug", switch="1")
@@ -54,6 +57,7 @@ def test_an_unknown_bug_is_refused_with_the_names_that_there_are(server: str) ->
     assert all(name in done.stderr for name in BUGS_OF[server])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_a_planted_bug_is_said_loudly_at_the_start(server: str) -> None:
     name = next(iter(BUGS_OF[server]))
@@ -63,6 +67,7 @@ def test_a_planted_bug_is_said_loudly_at_the_start(server: str) -> None:
     assert f"bug={name}" in line
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_the_switch_alone_plants_nothing(server: str) -> None:
     with ServerProcess(server, env=SWITCHED_ON) as process:
@@ -70,6 +75,7 @@ def test_the_switch_alone_plants_nothing(server: str) -> None:
     assert "bug_planted" not in process.startup_line
 
 
+@pytest.mark.further
 def test_a_healthy_server_does_not_even_load_the_bugs() -> None:
     code = """
 import sys, servers.envelope, servers.f00d.__main__, servers.raft.__main__, servers.structures, servers.websocket_rpc

@@ -18,6 +18,7 @@ def test_the_zoo_lists_its_bugs(tmp_path: Path) -> None:
         assert name in listed.stdout
 
 
+@pytest.mark.further
 def test_a_name_that_is_not_in_the_zoo_is_one_sentence(tmp_path: Path) -> None:
     refused = swarmproof("zoo", "run", "unicorn", directory=tmp_path)
     assert refused.returncode == 3

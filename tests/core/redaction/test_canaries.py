@@ -11,6 +11,7 @@ import tomllib
 from pathlib import Path
 
 import msgpack
+import pytest
 import requests
 from typer.testing import CliRunner
 
@@ -223,6 +224,7 @@ def test_no_canary_is_in_any_output(tmp_path: Path) -> None:
         assert checks["thresholds"] == "unknown"  # measured and not missed, but its name is redacted
 
 
+@pytest.mark.extended
 def test_no_canary_is_in_a_refusal(tmp_path: Path) -> None:
     host = f"redis://app:Canary7a/b Canary7c@127.0.0.1:{free_ports(1)[0]}/0?password=Canary7query"
     refused = swarmproof(

@@ -77,6 +77,7 @@ def showing(outputs, text):
     return {name.rpartition("/")[2] for name, output in outputs.items() if text in output}
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(("plan", "code", "place"), [("plan.toml", 1, "report.html"), ("before.toml", 3, "console")])
 def test_logs_are_shown_without_the_secrets_of_the_configuration(folder, plan, code, place):
@@ -107,6 +108,7 @@ def test_private_logs_stay_in_nodes(folder, arguments, code):
     assert showing(files_in(folder / "runs"), "an ordinary line") == {"log"}
 
 
+@pytest.mark.further
 @pytest.mark.slow
 def test_run_plan_keeps_logs_private(folder):
     with pytest.raises(RunError) as raised:

@@ -48,6 +48,7 @@ def test_connection_establishment_with_authentication(tmp_path: Path, token_file
     assert TOKEN not in good.log
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("16")
 @pytest.mark.parametrize("depth", ["1", "16"])
 def test_messages_sent_and_received_without_corruption(tmp_path: Path, token_file: str, depth: str) -> None:
@@ -87,6 +88,7 @@ def test_teardown_leaves_nothing_behind(tmp_path: Path) -> None:
         wait_until(clean, "calls of those who left to be cancelled")
 
 
+@pytest.mark.extended
 def test_wss_end_to_end_on_a_test_ca(tmp_path: Path, token_file: str) -> None:
     ca, chain = make_certificate(tmp_path)
     with ServerProcess("websocket_tools", "--no-limits", "--certificate", str(chain), env=TOKEN_ENV) as server:

@@ -51,6 +51,7 @@ def wrong_by_s(target: Target) -> float:
     return int(lines[0].split()[0]) - time.time() if len(lines) == 2 else 0.0
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("command", [IN_PYTHON, IN_C], ids=["python", "c"])
 def test_a_clock_jumps_and_is_right_again(
     around: Surroundings, harness: Callable[..., Harness], command: list[str]
@@ -83,6 +84,7 @@ def test_a_clock_drifts(around: Surroundings, harness: Callable[..., Harness]) -
     target.stop()
 
 
+@pytest.mark.further
 def test_nobody_who_asks_for_the_time_means_no_effect(
     around: Surroundings, harness: Callable[..., Harness], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,6 +98,7 @@ def test_nobody_who_asks_for_the_time_means_no_effect(
     target.stop()
 
 
+@pytest.mark.further
 def test_redis_tells_the_wrong_time(around: Surroundings, harness: Callable[..., Harness]) -> None:
     require("redis-server")
     target = RedisTarget(1, around)

@@ -131,6 +131,7 @@ def test_a_leader_that_nobody_hears_is_replaced(laboratory: Laboratory) -> None:
     assert record.after["term"] > record.before["term"]
 
 
+@pytest.mark.further
 def test_a_leader_that_is_cut_off_before_it_is_killed_takes_along_what_it_had_sent(laboratory: Laboratory) -> None:
     record = laboratory.do("kill leader cut_links=50ms restart 200ms")
     assert_healed(record)
@@ -166,6 +167,7 @@ def test_links_are_whole_again_when_the_answer_to_their_cut_is_lost(
     assert not laboratory.link_control._layers
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "text", ["partition halves", "partition bridge", "partition-in follower", "partition follower"]
 )
@@ -175,6 +177,7 @@ def test_other_partitions_are_observed_and_healed(text: str, laboratory: Laborat
     assert "are cut" in record.observed
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "text",
     [
@@ -200,6 +203,7 @@ def test_toxics_on_peer_links_do_not_stop_the_cluster(text: str, laboratory: Lab
     assert ("carried nothing for" in record.observed) is silent
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("toxic", ["latency=1ms", "drop", "reset=100ms", "duplicate=50%"])
 def test_toxics_that_nobody_met_have_no_effect(toxic: str, laboratory: Laboratory) -> None:
     seen = laboratory.harness()
@@ -215,6 +219,7 @@ def test_toxics_that_nobody_met_have_no_effect(toxic: str, laboratory: Laborator
     seen.history.close()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("toxic", ["latency=1ms", "drop", "reset=100ms", "duplicate=50%"])
 def test_toxics_that_a_client_met_have_one(toxic: str, laboratory: Laboratory) -> None:
     seen = laboratory.harness()
@@ -242,6 +247,7 @@ def ask_until(port: int, over: threading.Event) -> None:
                 connection.status()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("text", ["kill-election leader restart 500ms", "rolling-kill all restart 100ms"])
 def test_kills_in_a_sequence(text: str, laboratory: Laboratory) -> None:
     starts = [member.process.starts for member in laboratory.cluster.members]
@@ -256,18 +262,21 @@ def test_kills_in_a_sequence(text: str, laboratory: Laboratory) -> None:
         assert "during the election" in record.observed
 
 
+@pytest.mark.further
 def test_a_full_disk_stops_the_node_and_room_brings_it_back(laboratory: Laboratory) -> None:
     record = laboratory.do("disk-full leader for 1s")
     assert_healed(record)
     assert "No space left on device" in record.observed
 
 
+@pytest.mark.further
 def test_a_slow_disk_is_seen_in_the_log_of_the_node(laboratory: Laboratory) -> None:
     record = laboratory.do("slow-fsync leader delay=20ms for 500ms")
     assert_healed(record)
     assert "waits 20ms more for each fsync" in record.observed
 
 
+@pytest.mark.further
 def test_a_log_whose_end_was_cut_off_is_noticed_or_caught_up(laboratory: Laboratory) -> None:
     record = laboratory.do("log-truncate follower restart 200ms")
     assert_healed(record)
@@ -276,6 +285,7 @@ def test_a_log_whose_end_was_cut_off_is_noticed_or_caught_up(laboratory: Laborat
     assert "started with it and caught up" in record.observed or "which this node acknowledged" in record.observed
 
 
+@pytest.mark.further
 def test_a_flipped_bit_is_refused_and_the_node_comes_back_with_its_own_log(laboratory: Laboratory) -> None:
     record = laboratory.do("bit-flip follower restart 200ms")
     assert_healed(record)
@@ -314,6 +324,7 @@ def test_without_links_a_partition_is_refused_and_leaves_no_record(laboratory: L
     assert seen.written == []
 
 
+@pytest.mark.extended
 def test_every_kind_says_what_it_does() -> None:
     for name, fault in CATALOGUE.items():
         assert fault.name == name

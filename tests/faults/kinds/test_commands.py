@@ -68,6 +68,7 @@ def test_without_a_check_the_record_says_that_nobody_looked(strike: Strike) -> N
     assert "not verified" in record.observed
 
 
+@pytest.mark.further
 def test_an_effect_may_come_late_but_not_never(strike: Strike, monkeypatch: pytest.MonkeyPatch) -> None:
     late = strike('command = "(sleep 0.3; touch down) &"\ncheck = "test -e down"')
     assert late.took_effect, late
@@ -78,6 +79,7 @@ def test_an_effect_may_come_late_but_not_never(strike: Strike, monkeypatch: pyte
     assert "no effect was seen on system: `echo it runs; exit 3` exited with code 3; its output: it runs" in never.error
 
 
+@pytest.mark.further
 def test_a_command_that_fails_says_why_and_is_undone(strike: Strike, tmp_path: Path) -> None:
     record = strike('command = "echo no route to n1 >&2; exit 7"\nheal = "touch healed"')
     assert not record.took_effect
@@ -85,6 +87,7 @@ def test_a_command_that_fails_says_why_and_is_undone(strike: Strike, tmp_path: P
     assert (tmp_path / "healed").exists()
 
 
+@pytest.mark.further
 def test_a_command_that_does_not_end_is_ended_with_all_that_it_started(
     strike: Strike, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -101,12 +104,14 @@ def test_a_command_that_kills_its_shells_is_not_waited_for(strike: Strike) -> No
     assert time.monotonic() - began < commands.ENDS_WITHIN_S / 2
 
 
+@pytest.mark.further
 def test_what_a_command_leaves_in_the_background_ends_with_the_fault(strike: Strike, tmp_path: Path) -> None:
     record = strike('command = "sleep 300 & echo $! > pid"\ncheck = "kill -0 $(cat pid)"')
     assert record.took_effect, "it was still there when the command had ended"
     assert not Path(f"/proc/{(tmp_path / 'pid').read_text().strip()}").exists()
 
 
+@pytest.mark.further
 def test_a_server_that_is_started_to_heal_stays(strike: Strike, tmp_path: Path) -> None:
     strike('command = "true"\nheal = "setsid sleep 300 & echo $! > pid"')
     pid = int((tmp_path / "pid").read_text())
@@ -167,6 +172,7 @@ def test_an_unknown_reference_is_refused(key: str, text: str) -> None:
         parse_plan(plan("\n".join(f'{name} = "{one}"' for name, one in keys.items()), kind="command"), "plan")
 
 
+@pytest.mark.further
 def test_a_one_off_command_ends_with_what_it_left_in_the_background(tmp_path: Path) -> None:
     keys = 'kind = "command"\nat = "0s"\ncommand = "(sleep 0.3; touch done) &"'
     records: list[FaultRecord] = []
@@ -202,6 +208,7 @@ time.sleep(300)
 """
 
 
+@pytest.mark.further
 def test_what_is_not_healed_when_the_supervisor_is_killed_is_healed_then(tmp_path: Path) -> None:
     supervisor = Process([sys.executable, "-c", SUPERVISOR, str(tmp_path)])
     try:

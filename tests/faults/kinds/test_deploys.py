@@ -55,6 +55,7 @@ def migrating(how):
 NO_FAILURES = '[thresholds]\nfail_ratio = "< 0.1%"'
 
 
+@pytest.mark.further
 def test_a_compatible_migration_and_rollback_are_recorded_as_the_application_saw_them(tmp_path, monkeypatch):
     monkeypatch.setenv("VAULT", SECRET)
     fault = migrating("add").replace(" }", ', API_TOKEN = "{env.VAULT}" }') + 'rollback_after = "2s"'

@@ -83,6 +83,7 @@ def strike(
     return seen.last(record.id)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("kind", "error"), [("disk-full", "No space left on device"), ("io-error", "Input/output error")]
 )
@@ -96,6 +97,7 @@ def test_a_program_that_ends_at_an_error_of_its_disk_is_started_again(
     assert error in target.members[0].process.log_path.read_text()
 
 
+@pytest.mark.further
 def test_who_is_started_again_is_not_told_of_old_errors(
     around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
@@ -109,12 +111,14 @@ def test_who_is_started_again_is_not_told_of_old_errors(
     target.stop()
 
 
+@pytest.mark.further
 def test_a_slow_disk_lets_the_program_wait(target: CommandTarget, harness: Callable[..., Harness]) -> None:
     record = strike(target, harness, "slow-fsync", "delay=50ms")
     assert record.observed.startswith("writer waits 50ms more for each fsync, in ")
     assert target.members[0].process.starts == 1
 
 
+@pytest.mark.further
 def test_the_end_of_a_log_is_before_its_zeros(target: CommandTarget, harness: Callable[..., Harness]) -> None:
     record = strike(target, harness, "log-truncate", "bytes=3")
     before, after = (int(word) for word in record.observed.split() if word.isdigit())
@@ -122,6 +126,7 @@ def test_the_end_of_a_log_is_before_its_zeros(target: CommandTarget, harness: Ca
     assert "writer started with it" in record.observed
 
 
+@pytest.mark.further
 def test_a_program_that_refuses_a_flipped_bit_gets_its_log_back(
     target: CommandTarget, harness: Callable[..., Harness]
 ) -> None:
@@ -133,6 +138,7 @@ def test_a_program_that_refuses_a_flipped_bit_gets_its_log_back(
     assert "writer refused the damaged log (this is no number) and the original was restored" in record.observed
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("kind", "why"),
     [

@@ -88,6 +88,7 @@ def test_a_program_comes_back_with_what_it_had_synced(
     assert lines.read_text() == left, "it stays without the disk"
 
 
+@pytest.mark.further
 def test_where_all_was_synced_there_was_nothing_to_lose(
     around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
@@ -102,6 +103,7 @@ def test_where_all_was_synced_there_was_nothing_to_lose(
     target.stop()
 
 
+@pytest.mark.further
 def test_who_syncs_each_write_loses_the_one_under_way_also_on_a_disk_that_was_slow(
     around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
@@ -117,6 +119,7 @@ def test_who_syncs_each_write_loses_the_one_under_way_also_on_a_disk_that_was_sl
     target.stop()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("disk", ["journal", None])
 def test_a_dead_disk_of_a_killed_run_is_cleared_away(
     around: Surroundings, tmp_path: Path, disk: Literal["journal"] | None
@@ -138,6 +141,7 @@ def test_a_dead_disk_of_a_killed_run_is_cleared_away(
         target.stop()
 
 
+@pytest.mark.further
 def test_a_program_does_not_start_again_without_its_disk(around: Surroundings, tmp_path: Path) -> None:
     target = writer(around, tmp_path, "careless")
     target.start()
@@ -150,6 +154,7 @@ def test_a_program_does_not_start_again_without_its_disk(around: Surroundings, t
     target.stop()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("nodes", "careless"), [(3, False), (1, True)])
 def test_a_cluster_keeps_what_it_acknowledged_unless_it_does_not_sync(
     around: Surroundings, harness: Callable[..., Harness], nodes: int, careless: bool
@@ -176,6 +181,7 @@ def test_a_cluster_keeps_what_it_acknowledged_unless_it_does_not_sync(
         cluster.stop()
 
 
+@pytest.mark.further
 def test_a_disk_is_needed(sleeper: CommandTarget, cluster: RaftTarget, harness: Callable[..., Harness]) -> None:
     without: list[tuple[Target, str, str]] = [
         (sleeper, "sleeper", "power sleeper: .*`data`"),
@@ -186,6 +192,7 @@ def test_a_disk_is_needed(sleeper: CommandTarget, cluster: RaftTarget, harness: 
             harness(target).engine.inject("power", name)
 
 
+@pytest.mark.further
 def test_all_of_the_data_has_to_be_on_the_disk(around: Surroundings, tmp_path: Path) -> None:
     target = writer(around, tmp_path, "careful")
     (tmp_path / "data" / "wal").symlink_to(tmp_path)
@@ -206,6 +213,7 @@ def test_all_of_the_data_has_to_be_on_the_disk(around: Surroundings, tmp_path: P
     target.stop()
 
 
+@pytest.mark.further
 def test_without_a_compiler_nothing_starts_and_the_package_is_named(tmp_path: Path) -> None:
     require_disks()
     for program in ("pkg-config", "fusermount3"):
@@ -221,6 +229,7 @@ def test_without_a_compiler_nothing_starts_and_the_package_is_named(tmp_path: Pa
     assert not list((tmp_path / "runs").glob("*/nodes/*"))
 
 
+@pytest.mark.further
 def test_what_an_init_step_wrote_counts_as_synced(around: Surroundings, tmp_path: Path) -> None:
     command = ["sh", "-c", "echo schema > data/init; echo ready; sleep 300"]
     store = writer(around, tmp_path, "quiet")
@@ -236,6 +245,7 @@ def test_what_an_init_step_wrote_counts_as_synced(around: Surroundings, tmp_path
         stop_all([store, init])
 
 
+@pytest.mark.further
 def test_a_run_that_cuts_the_power_of_a_program_records_the_limits(around: Surroundings, tmp_path: Path) -> None:
     target, plan = writer(around, tmp_path, "quiet"), parse_plan('[load]\nlocustfile = "raft_kv"', "plan")
     target.start()
@@ -268,6 +278,7 @@ for _ in range(30000):
 """
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("paths", "took_effect", "is_complete"),
     [(["data/wal"], True, True), ([], False, False), (["binlog"], False, False), (["data/wal", "binlog"], True, False)],

@@ -29,6 +29,7 @@ def supervisor_of(folder: Path, command: str, **keys: object) -> Supervisor:
     return Supervisor(RunDirectory.create(folder, "test"), [table], seed=1, say=lambda text: None)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", [Kill, Pause])
 def test_a_signal_to_a_wrapper_has_no_effect(kind: type[Kill], tmp_path: Path) -> None:
     (port,) = free_ports(1)
@@ -44,6 +45,7 @@ def test_a_signal_to_a_wrapper_has_no_effect(kind: type[Kill], tmp_path: Path) -
         assert not supervisor.engine.inject(kind.name, "web").took_effect
 
 
+@pytest.mark.further
 def test_a_signal_reaches_a_server_below_a_shell(tmp_path: Path) -> None:
     with supervisor_of(tmp_path, shlex.join(["sh", "-c", f"{SERVER}; true"])) as supervisor:
         supervisor.start()
@@ -55,6 +57,7 @@ def test_a_signal_reaches_a_server_below_a_shell(tmp_path: Path) -> None:
         assert record.figures["exit_s"] > 0
 
 
+@pytest.mark.further
 def test_a_target_that_a_command_kills_is_started_again(tmp_path: Path) -> None:
     with supervisor_of(tmp_path, SERVER) as supervisor:
         supervisor.start()
@@ -70,6 +73,7 @@ def test_a_target_that_a_command_kills_is_started_again(tmp_path: Path) -> None:
         wait_until(lambda: supervisor.deaths, "a death without a fault")
 
 
+@pytest.mark.further
 def test_a_host_that_spells_out_the_port_goes_through_the_link(tmp_path: Path) -> None:
     (port,) = free_ports(1)
     with supervisor_of(tmp_path, SERVER, port=port, host=f"http://127.0.0.1:{port}", links="clients") as supervisor:

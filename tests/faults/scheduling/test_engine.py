@@ -23,6 +23,7 @@ MakeHarness = Callable[..., Harness]
 AT_ONCE = 0.05
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("kind", "words"),
     [
@@ -46,6 +47,7 @@ def test_each_kind_is_observed_and_healed(kind: str, words: str, sleeper: Comman
     assert (final.chosen, final.error) == ("sleeper", "")
 
 
+@pytest.mark.further
 def test_a_record_is_on_file_before_the_fault_strikes(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     seen.engine.inject("kill", "sleeper", AT_ONCE)
@@ -54,6 +56,7 @@ def test_a_record_is_on_file_before_the_fault_strikes(sleeper: CommandTarget, ha
     seen.engine.end_load()
 
 
+@pytest.mark.further
 def test_a_fault_without_effect_is_recorded_as_such(
     sleeper: CommandTarget, harness: MakeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -77,6 +80,7 @@ def test_a_victim_that_does_not_come_back_is_reported(
     assert any("did not recover" in line for line in seen.lines)
 
 
+@pytest.mark.further
 def test_a_schedule_is_carried_out_from_the_start_of_the_load(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     start_ns = time.monotonic_ns()
@@ -89,6 +93,7 @@ def test_a_schedule_is_carried_out_from_the_start_of_the_load(sleeper: CommandTa
     assert record.requested_ns - start_ns >= 0.3e9
 
 
+@pytest.mark.further
 def test_what_was_not_due_before_the_end_did_not_take_effect(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     schedule = build_schedule([FaultSpec("kill", "sleeper", at_s=at_s) for at_s in (100.0, 200.0)], 1, None)
@@ -109,6 +114,7 @@ def test_the_end_of_the_load_heals_what_would_have_stayed(sleeper: CommandTarget
     assert not sleeper.members[0].process.is_stopped_by_kernel()
 
 
+@pytest.mark.further
 def test_heal_takes_a_name(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     seen.engine.inject("kill", "sleeper")
@@ -125,6 +131,7 @@ def test_abandoning_continues_what_is_paused_and_restarts_nothing(sleeper: Comma
     assert sleeper.members[0].process.starts == 1
 
 
+@pytest.mark.further
 def test_a_scheduled_victim_that_is_still_down_is_waited_for(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     specs = [
@@ -138,6 +145,7 @@ def test_a_scheduled_victim_that_is_still_down_is_waited_for(sleeper: CommandTar
     assert sleeper.members[0].process.starts == 3
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("kind", "target"), [("explode", "sleeper"), ("kill", "leader"), ("kill", "n9"), ("kill", "")])
 def test_an_unknown_fault_or_target_is_a_sentence(
     kind: str, target: str, sleeper: CommandTarget, harness: MakeHarness
@@ -184,6 +192,7 @@ def test_the_leader_is_not_killed_while_the_last_victim_is_away(cluster: RaftTar
     seen.engine.end_load()
 
 
+@pytest.mark.further
 def test_without_a_leader_there_is_nobody_to_kill(cluster: RaftTarget, harness: MakeHarness) -> None:
     seen = harness(cluster)
     for member in cluster.members[:2]:
@@ -199,6 +208,7 @@ def test_without_a_leader_there_is_nobody_to_kill(cluster: RaftTarget, harness: 
     assert cluster.members[2].process.state is State.RUNNING
 
 
+@pytest.mark.extended
 def test_a_majority_takes_the_leader_with_it(cluster: RaftTarget, harness: MakeHarness) -> None:
     seen = harness(cluster)
     led = cluster.leader()

@@ -68,6 +68,7 @@ def test_when_the_load_is_over_nothing_is_struck_any_more(sleeper: CommandTarget
     assert sleeper.members[0].process.starts == 1
 
 
+@pytest.mark.further
 def test_a_request_that_is_being_decided_when_the_load_ends_is_healed_or_refused(
     sleeper: CommandTarget, harness: MakeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -91,6 +92,7 @@ def test_a_request_that_is_being_decided_when_the_load_ends_is_healed_or_refused
     assert sleeper.members[0].process.state is State.RUNNING, "what was decided before the end was healed at the end"
 
 
+@pytest.mark.further
 def test_the_second_of_two_who_ask_for_the_same_is_refused_at_once(
     sleeper: CommandTarget, harness: MakeHarness
 ) -> None:
@@ -106,6 +108,7 @@ def test_the_second_of_two_who_ask_for_the_same_is_refused_at_once(
     seen.engine.end_load()
 
 
+@pytest.mark.extended
 def test_the_second_kill_of_a_leader_is_refused_and_after_the_heal_it_is_not(
     cluster: RaftTarget, harness: MakeHarness
 ) -> None:
@@ -128,6 +131,7 @@ def test_what_does_not_run_is_not_struck(sleeper: CommandTarget, harness: MakeHa
     assert seen.written == []
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", ["kill", "term", "pause"])
 def test_a_scheduled_fault_on_a_dead_process_has_no_effect(
     kind: str, sleeper: CommandTarget, harness: MakeHarness
@@ -141,6 +145,7 @@ def test_a_scheduled_fault_on_a_dead_process_has_no_effect(
     assert seen.last(1).error == "sleeper was not running: it was killed by SIGKILL before the fault was injected"
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("text", "words"),
     [
@@ -165,6 +170,7 @@ def test_the_impossible_is_a_sentence_and_no_record(
     assert seen.written == []
 
 
+@pytest.mark.further
 def test_a_bug_in_the_healing_of_one_is_told_and_the_others_are_healed(
     sleeper: CommandTarget, other: CommandTarget, harness: MakeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,6 +189,7 @@ def test_a_bug_in_the_healing_of_one_is_told_and_the_others_are_healed(
     assert other.members[0].process.state is State.RUNNING
 
 
+@pytest.mark.further
 def test_a_bug_in_the_end_of_a_fault_does_not_keep_the_victims_from_being_healed(
     sleeper: CommandTarget, harness: MakeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -198,6 +205,7 @@ def test_a_bug_in_the_end_of_a_fault_does_not_keep_the_victims_from_being_healed
     assert sleeper.members[0].process.state is State.RUNNING
 
 
+@pytest.mark.further
 def test_the_others_are_hit_when_one_of_the_victims_is_gone(sleeper: CommandTarget, other: CommandTarget) -> None:
     sleeper.members[0].process.kill()
 

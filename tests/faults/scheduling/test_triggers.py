@@ -40,6 +40,7 @@ def writer(cluster: RaftTarget) -> Iterator[Callable[[], None]]:
         thread.join()
 
 
+@pytest.mark.extended
 def test_a_kill_waits_until_writes_are_committed(cluster: RaftTarget, writer: Callable[[], None]) -> None:
     later = threading.Timer(0.5, writer)
     later.start()
@@ -48,6 +49,7 @@ def test_a_kill_waits_until_writes_are_committed(cluster: RaftTarget, writer: Ca
     assert seen.endswith("for writes to be committed")
 
 
+@pytest.mark.extended
 def test_without_any_load_it_strikes_all_the_same_and_says_so(cluster: RaftTarget) -> None:
     assert cluster.wait_until_all_answer(30.0) == []  # a new leader commits an entry of its own
     began = time.monotonic()
@@ -55,6 +57,7 @@ def test_without_any_load_it_strikes_all_the_same_and_says_so(cluster: RaftTarge
     assert time.monotonic() - began >= 0.3
 
 
+@pytest.mark.extended
 def test_the_console_explains_a_delayed_kill(cluster: RaftTarget, run: RunDirectory) -> None:
     harness = Harness([cluster], run)
     harness.engine.begin([], time.monotonic_ns())
@@ -67,6 +70,7 @@ def test_the_console_explains_a_delayed_kill(cluster: RaftTarget, run: RunDirect
     assert delay in harness.lines[0]
 
 
+@pytest.mark.further
 def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(
     cluster: RaftTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -81,10 +85,12 @@ def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(
     assert await_commits(cluster, never, within_s=300.0) == ""
 
 
+@pytest.mark.extended
 def test_it_does_not_wait_for_a_load_that_is_given_up(cluster: RaftTarget) -> None:
     assert "no commit" in await_commits(cluster, lambda: True, within_s=300.0)
 
 
+@pytest.mark.further
 def test_without_a_position_a_delayed_kill_waits_for_the_users(
     cluster: RaftTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:

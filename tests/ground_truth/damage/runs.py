@@ -116,7 +116,7 @@ class Real(NamedTuple):
         return f"{self.workload}-{self.way}"
 
 
-#: These run in `make test`.
+#: These run in `.ci/run`.
 SAMPLE = [Real(LEDGER, cases.WORKERS), Real("keys", cases.MASTER)]
 REAL = [
     *SAMPLE,

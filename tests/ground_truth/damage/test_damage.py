@@ -25,7 +25,7 @@ PAIRS = list(zip(cycle(runs.SIMULATED), runs.KINDS))
 SIMULATED = [
     *(pytest.param(*pair, 0) for pair in PAIRS),
     *(pytest.param(*pair, seed, marks=pytest.mark.truth) for pair in PAIRS for seed in (1, 2)),
-    *(pytest.param(*one, marks=pytest.mark.truth) for one in product(runs.SIMULATED, runs.KINDS, (3, 4))),
+    *(pytest.param(*one, marks=pytest.mark.extended) for one in product(runs.SIMULATED, runs.KINDS, (3, 4))),
 ]
 REAL = [
     *(pytest.param(one, marks=pytest.mark.slow if one in runs.SAMPLE else pytest.mark.extended) for one in runs.REAL),
@@ -84,11 +84,12 @@ def damage_files(run: Path, random: Random, *, most: int | None = None) -> None:
 
 
 def test_every_workload_and_kind_of_target_has_a_healthy_run() -> None:
-    in_make_test = {*(workload for workload, _ in PAIRS), *(one.workload for one in runs.SAMPLE)}
-    assert in_make_test == {*installed(), runs.REQUESTS}
+    on_each_push = {*(workload for workload, _ in PAIRS), *(one.workload for one in runs.SAMPLE)}
+    assert on_each_push == {*installed(), runs.REQUESTS}
     assert {kind for _, kind in PAIRS} == set(TARGET_KINDS)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("workload", "kind", "seed"), SIMULATED)
 def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> None:
     random = Random(f"{workload} {kind} {seed}")
@@ -101,6 +102,7 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
     assert untried - {damages.alter_value} == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("real", REAL, ids=str)
 def test_real_run(tmp_path: Path, real: Real) -> None:
     with RealRun(real, tmp_path) as live:

@@ -67,6 +67,7 @@ def healthy(tmp_path: Path) -> Path:
     return runs.simulated_run(tmp_path / "run", "set", "raft", 0)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("workload", ["keys", "set", "list-append"])
 @pytest.mark.parametrize(
     ("name", "verdict"),
@@ -90,6 +91,7 @@ def test_a_loss_is_proven_unless_the_gap_could_explain_it(
             assert (found["losses"]["lost"], found["losses"]["at_least"], found["invalid_keys"]) == (0, True, [])
 
 
+@pytest.mark.further
 def test_report_and_compare_do_not_repeat_a_verdict_that_the_records_no_longer_support(
     healthy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -107,6 +109,7 @@ def test_report_and_compare_do_not_repeat_a_verdict_that_the_records_no_longer_s
     assert "events/worker-0.msgpack" in (copy / "junit.xml").read_text()
 
 
+@pytest.mark.further
 def test_later_outputs_and_archiving_raise_no_alarm(healthy: Path, tmp_path: Path) -> None:
     run = RunDirectory(healthy)
     write_outages(run)
@@ -126,6 +129,7 @@ def test_later_outputs_and_archiving_raise_no_alarm(healthy: Path, tmp_path: Pat
     assert (verdict["verdict"], damaged_files(verdict)) == ("valid", set())
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("key", "value"),
     [
@@ -183,6 +187,7 @@ def requests_in(run: Path) -> list[Any]:
     return [row for seconds in delta["operations"].values() for row in seconds.values()]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("name", "damage"),
     [
@@ -200,6 +205,7 @@ def test_a_run_without_a_list_is_compared_with_its_own_counts(earlier: Path, nam
         assert damaged_files(json.loads((earlier / "verdict.json").read_text()))
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("keys", "load", "kind", "effect"),
     [
@@ -221,6 +227,7 @@ def test_troubles_of_the_run_itself_are_observations(
     assert verdict["verdict"] == ("valid" if effect == "noted" else "unknown")
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "way", [cases.LOCUST, *(pytest.param(way, marks=pytest.mark.extended) for way in (cases.WORKERS, cases.MASTER))]

@@ -14,6 +14,8 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.harness import DEADLINE_S
 from tests.support.processes import ROOT, Process
 
+pytestmark = pytest.mark.further
+
 HERE = Path(__file__).parent
 
 

@@ -20,6 +20,8 @@ from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID
 from tests.ground_truth.ledgers.shop_cases import CASES, UNDECIDED, WRITES
 from tests.support.processes import ROOT, Process
 
+pytestmark = pytest.mark.further
+
 HERE = Path(__file__).parent
 Outcome = tuple[dict[str, Any], dict[str, list[str]]]
 
@@ -120,6 +122,7 @@ def invariants_in(folder: Path, writes: str, workers: int, stop_s: float = 0) ->
     return found
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("stop_s", [pytest.param(0, marks=pytest.mark.extended), 1.5])
 def test_an_invariant_that_reads_the_state_of_workers_is_unknown(tmp_path: Path, stop_s: float) -> None:
     """Locust's master listens for only half a second after it has told the workers to quit."""
@@ -127,7 +130,7 @@ def test_an_invariant_that_reads_the_state_of_workers_is_unknown(tmp_path: Path,
     assert found == {name: UNKNOWN if name.startswith("blind") else VALID for name in found}
 
 
-@pytest.mark.extended_except("closed-0-unknown")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("writes", "workers", "expected"), [("closed", 0, UNKNOWN), ("plain", 0, VALID), ("", 2, VALID)]
 )

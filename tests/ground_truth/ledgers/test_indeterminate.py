@@ -40,6 +40,7 @@ def add_fault(shop: Any, from_ns: int, healed_ns: int) -> None:
     append_fault(shop.run, fault)
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("pattern", "cause", "expected"),
     [

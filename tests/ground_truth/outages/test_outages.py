@@ -15,11 +15,13 @@ from tests.ground_truth.outages.outage_simulation import BROKEN, CLEAN, SOUND, S
 SEEDS = 4
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", SOUND)
 def test_a_sound_run_is_clean(name):
     assert results(SOUND[name], SEEDS) == {CLEAN: SEEDS}
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("name", BROKEN)
 def test_a_server_that_misbehaves_is_noticed(name):
     build, expected = BROKEN[name]
@@ -31,6 +33,7 @@ def test_a_silence_in_the_first_seconds_is_noticed(from_s):
     assert CLEAN not in results(lambda world: world.breaks("vanishes", from_s, from_s + 6).users("sdk ask", 10), SEEDS)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("how", ["fails", "hangs", "refuses", "renames"])
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_recovery_is_the_length_of_the_outage(how, is_planned):
@@ -56,6 +59,7 @@ def recovery_verdict(world, *tolerate):
     return thresholds.check(world.case()).verdict
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", [name for name in SOUND if name != "a page that fails a share"])
 def test_a_sound_run_keeps_a_limit_on_recovery(name):
     assert recovery_verdict(SOUND[name](World(0))) == "valid"
@@ -84,6 +88,7 @@ UNMEASURED = {
 }
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", UNMEASURED)
 def test_recovery_does_not_pass_over_a_sign_of_an_outage(name):
     assert "valid" not in {recovery_verdict(UNMEASURED[name](World(seed))) for seed in range(SEEDS)}
@@ -94,6 +99,7 @@ def test_only_a_tolerance_for_its_name_settles_a_sign_of_an_outage(tolerance, ve
     assert recovery_verdict(UNMEASURED["a name that never works"](World(0)), tolerance) == verdict
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("tolerance", "verdict"),
     [

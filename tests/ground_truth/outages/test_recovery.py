@@ -56,6 +56,7 @@ def test_recovery_is_as_long_as_the_server_misbehaved(tmp_path: Path, script: st
     assert "outage" in dict(found.observed)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("script", "client"),
     [
@@ -78,6 +79,7 @@ def test_recovery_is_unknown_if_the_script_hides_failures(tmp_path: Path) -> Non
     assert (found.verdict, found.observed) == ("unknown", {("silence", "GET /")}), found.result.output
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("script", "client", "seconds"),
     [

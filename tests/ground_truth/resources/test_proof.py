@@ -61,6 +61,7 @@ def test_passing_failures_drop_nothing(host):
     assert truth(host)["errors"]["hiccups"] == 8  # two for each method
 
 
+@pytest.mark.further
 def test_a_lasting_failure_is_retried_twice(host):
     assert prove(host, "busy-always")[0].requests == 2 + 3 + 3  # the control, the second create, and the clean-up
 
@@ -81,6 +82,7 @@ def test_an_id_that_another_member_equals_is_reported(host):
     assert [(one.id_twins, one.failure_status) for one in proofs] == [(["number"], 0), ([], 404)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(("name", "status"), [("login", 401), ("async", 202), ("noid", 201), ("busy", 429)])
 def test_a_failed_proof_has_the_reply(host, name, status):
     proof, _ = prove(host, name)
@@ -113,6 +115,7 @@ for options in json.loads(sys.argv[1]):
 """
 
 
+@pytest.mark.further
 def test_invalid_arguments_are_refused_by_name():
     wrong = [
         ({"path": "/notes"}, "the first argument"),
@@ -135,6 +138,7 @@ def test_invalid_arguments_are_refused_by_name():
             assert argument in line
 
 
+@pytest.mark.further
 def test_no_id_is_deleted_twice_if_the_server_could_give_it_away(host):
     deleted = []
     with requests.Session() as session:

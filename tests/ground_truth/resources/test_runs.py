@@ -21,6 +21,8 @@ from tests.ground_truth.resources.cases import CASES, CORE, ROUNDS, SECRET, USER
 from tests.ground_truth.values.test_runs import counts
 from tests.support.processes import Process
 
+pytestmark = pytest.mark.further
+
 HERE = Path(__file__).parent
 
 #: How Locust is run, and with which cases. The first is in the main suite.

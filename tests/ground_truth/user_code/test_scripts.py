@@ -96,6 +96,7 @@ def exit_code(result: LocustRun) -> int:
     return code_without_lag(verdict.exit_code, verdict.to_json())
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("case", "options", "kind", "effect", "code"),
     [
@@ -115,6 +116,7 @@ def test_an_exception_anywhere_is_counted_once(
     assert exit_code(result) == code
 
 
+@pytest.mark.extended
 def test_exceptions_that_the_script_handles_are_none(run: Runs) -> None:
     result = run("handled", "Background")
     assert (observed(result), result.exit_code) == ({}, 0), result.log
@@ -140,6 +142,7 @@ def test_an_exception_in_a_thread_of_the_supervisor_is_observed(tmp_path: Path) 
     assert [one.kind for one in read_observations(directory)] == ["internal error"]
 
 
+@pytest.mark.extended
 def test_cut_responses_and_resent_requests_agree_with_the_log(run: Runs) -> None:
     result = run("", *CLIENTS, paths="/drop /stream-chunked-cut /stream-sized-cut")
     store, expected = LatencyStore.load(result.run), {}
@@ -155,6 +158,7 @@ def test_cut_responses_and_resent_requests_agree_with_the_log(run: Runs) -> None
     assert result.exit_code == 4
 
 
+@pytest.mark.extended
 def test_whole_streams_and_connections_closed_while_idle_are_normal(run: Runs) -> None:
     result = run("", *CLIENTS, paths="/stream-chunked /stream-sized /idle /idle")
     assert (observed(result), result.exit_code) == ({}, 0), result.log

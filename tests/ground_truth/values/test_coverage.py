@@ -19,6 +19,7 @@ from tests.ground_truth.values.test_model import END, Story
 ENTRIES = st.lists(st.tuples(st.lists(st.booleans(), max_size=4), st.booleans()), max_size=5)
 
 
+@pytest.mark.further
 @settings(max_examples=100, deadline=None, derandomize=True)
 @given(ENTRIES)
 def test_edits_that_no_read_showed_are_counted(entries):
@@ -40,6 +41,7 @@ def test_edits_that_no_read_showed_are_counted(entries):
     assert (check.verdict, sum(map(int, counts))) == ("valid", unseen)
 
 
+@pytest.mark.further
 @settings(max_examples=100, deadline=None, derandomize=True)
 @given(st.lists(st.sampled_from(["before", "across", "during", "after"]), max_size=10))
 def test_edits_are_among_the_writes_at_risk(places):

@@ -73,6 +73,7 @@ OPERATION = st.tuples(
 )
 
 
+@pytest.mark.further
 @settings(max_examples=400, deadline=None, derandomize=True)
 @given(st.lists(OPERATION, max_size=14), st.booleans())
 def test_a_correct_server_is_never_accused(operations, is_unique):
@@ -126,6 +127,7 @@ class _WithoutShortcut(ValueCheck):
         return set("abc")
 
 
+@pytest.mark.further
 def test_the_shortcut_gives_the_findings_of_the_key_checker():
     short, full, passed = ValueCheck(END, 30), _WithoutShortcut(END, 30), 0
     for seed in range(1500):
@@ -144,6 +146,7 @@ def test_the_shortcut_gives_the_findings_of_the_key_checker():
 FATES = st.sampled_from(["right", "right", "reverts", "garbles", "returns", "deleted", "vanishes", "lags"])
 
 
+@pytest.mark.further
 @settings(max_examples=150, deadline=None, derandomize=True)
 @given(st.lists(st.tuples(FATES, st.integers(1, 4), st.integers(0, 3)), min_size=1, max_size=6), st.booleans())
 def test_the_counts_are_those_of_the_planted_faults(entries, has_fields):

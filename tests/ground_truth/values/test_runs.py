@@ -16,6 +16,8 @@ from tests.ground_truth.values.cases import CASES, ROUNDS, USERS
 from tests.ground_truth.values.test_model import KINDS
 from tests.support.processes import Process
 
+pytestmark = pytest.mark.further
+
 HERE = Path(__file__).parent
 
 

@@ -18,6 +18,7 @@ def test_every_deadly_kind_is_one_of_the_engine_and_no_kill_is_forgotten() -> No
     assert all(kind.is_deadly for name, kind in CATALOGUE.items() if "kill" in name)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", [*sorted(DEADLY), "plugin-crash"])
 def test_any_kind_of_kill_must_meet_writes(kind: str, tmp_path: Path) -> None:
     kill = fault(1, KILL_S, START_NS)
@@ -55,6 +56,7 @@ def test_a_fault_that_was_not_healed_makes_the_run_unknown(tmp_path: Path) -> No
     assert "was not healed as planned: n1 did not come back" in check.reason
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("victim", "needs", "verdict"), [("a", [], VALID), ("b", [], UNKNOWN), ("b", ["b"], VALID)])
 def test_a_fault_on_an_unused_cluster_proves_nothing(
     victim: str, needs: list[str], verdict: str, tmp_path: Path
@@ -70,6 +72,7 @@ def test_a_fault_on_an_unused_cluster_proves_nothing(
     assert judge(run).check("faults").verdict == VALID
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("port", "quiet_ms", "verdict"), [(1, 500, UNKNOWN), (2, 500, VALID), (2, 2500, UNKNOWN)])
 def test_a_store_behind_an_application_needs_only_recent_writes(
     port: int, quiet_ms: int, verdict: str, tmp_path: Path

@@ -83,6 +83,7 @@ def test_where_values_were_written_twice_the_writes_and_final_reads_are_judged_b
     assert check_history(other).check("durability").verdict == UNKNOWN  # none is missing, and yet it cannot be
 
 
+@pytest.mark.further
 def test_a_loss_is_only_told_where_the_writes_contradict_the_final_read() -> None:
     said = Counter[str]()
     for seed in range(200):

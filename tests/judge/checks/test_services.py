@@ -38,6 +38,7 @@ def observe(run, kind, from_s, to_s=None, subject="worker"):
     append_observation(run, Observation(kind, subject, f"{subject} had trouble", START + from_s * S, to_ns))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("kind", "from_s", "to_s", "settings", "verdict"),
     [
@@ -69,6 +70,7 @@ def test_by_the_deadline_every_service_is_healthy(tmp_path, *, kind, from_s, to_
     assert [(one.subject, one.is_listed) for one in check.rulings] == [("worker", True)]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("figures", "tolerate", "verdict"),
     [
@@ -91,6 +93,7 @@ def add_fault(run, number, kind, chosen, at_s):
     append_fault(run, record)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", [CHANGED_WORKLOAD, REMOVED_POD])
 @pytest.mark.parametrize(
     ("cause", "verdict"), [("rolling-restart", "unknown"), ("partition", "unknown"), ("command", "valid")]
@@ -102,6 +105,7 @@ def test_only_a_command_explains_what_somebody_else_did_to_a_workload(tmp_path, 
     assert judge(run).check("services").verdict == verdict
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("subject", "at_s", "cause"),
     [("web2", 7, "pause web2"), ("web2", 9, "pause web2"), ("web", 9, "pause web2"), ("cache", 9, "kill queue")],
@@ -114,12 +118,14 @@ def test_the_latest_fault_on_its_service_explains_an_observation(tmp_path, subje
     assert [one.explained_by for one in judge(run).check("services").rulings] == [f"the fault {cause}"]
 
 
+@pytest.mark.further
 def test_a_tolerance_for_a_service_covers_its_replicas(tmp_path):
     run = a_run(tmp_path, tolerate=["restarts{web}"], targets=[{"name": "web", "members": [{"name": "web2"}]}])
     observe(run, RESTART, 20, 21, "web2")
     assert judge(run).check("services").verdict == "valid"
 
 
+@pytest.mark.further
 def test_a_service_is_not_blamed_when_the_harness_failed(tmp_path):
     run = a_run(tmp_path)
     observe(run, UNHEALTHY_AT_END, 30, 30)
@@ -127,6 +133,7 @@ def test_a_service_is_not_blamed_when_the_harness_failed(tmp_path):
     assert judge(run).check("services").verdict == "unknown"
 
 
+@pytest.mark.further
 def test_a_death_in_an_older_run_is_still_unknown(tmp_path):
     run = a_run(tmp_path, unexpected_deaths=["worker died: it exited with code 1", "n2 died: SIGSEGV"])
     observe(run, RESTART, 4, 5)
@@ -134,6 +141,7 @@ def test_a_death_in_an_older_run_is_still_unknown(tmp_path):
     assert [(one.subject, one.effect) for one in rulings] == [("n2", "unknown"), ("worker", "explained")]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("at_s", "effects"), [(5, []), (20, ["noted"])])
 def test_a_new_leader_without_a_fault_is_noted(tmp_path, at_s, effects):
     run = a_run(tmp_path)
@@ -142,6 +150,7 @@ def test_a_new_leader_without_a_fault_is_noted(tmp_path, at_s, effects):
     assert [one["effect"] for one in judge(run).to_json()["observations"] if one["check"] == "services"] == effects
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("is_slow", "before", "facts", "verdict"),
     [

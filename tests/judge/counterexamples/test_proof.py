@@ -51,6 +51,7 @@ def assert_proven(history: list[Operation]) -> int:
     return len(shown)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("histories", [400, pytest.param(1200, marks=pytest.mark.extended)])
 def test_counterexamples_of_seeded_histories_prove_it(histories: int) -> None:
     sizes = set()

@@ -91,6 +91,7 @@ def simulated(
     return events, lost
 
 
+@pytest.mark.sample(2)
 @each_model
 def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> None:
     for seed in range(8):
@@ -100,6 +101,7 @@ def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> Non
         assert found.evidence["lost_writes"] in (range(1, 18) if model == "bank" else [17])
 
 
+@pytest.mark.sample(1)
 @each_model
 @pytest.mark.parametrize("seeds", [15, pytest.param(500, marks=pytest.mark.soak)])
 def test_unanswered_and_concurrent_writes_never_raise_the_count(model: str, seeds: int) -> None:

@@ -297,6 +297,7 @@ def honest(rng: random.Random, model: str) -> list[Line]:
     return lines
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("model", ["counter", "set", "queue"])
 def test_honest_stores_are_never_accused(tmp_path: Path, model: str) -> None:
     answers = [judged(tmp_path, honest(random.Random(seed), model), model=model) for seed in range(150)]
@@ -328,6 +329,7 @@ def honest_lock(rng: random.Random, tokens: bool) -> list[Line]:
     return lines
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("tokens", [True, False])
 def test_an_honest_lock_with_a_lease_is_never_accused(tmp_path: Path, tokens: bool) -> None:
     answers = [judged(tmp_path, honest_lock(random.Random(seed), tokens)) for seed in range(150)]

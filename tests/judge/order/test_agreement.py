@@ -13,6 +13,7 @@ from tests.judge.histories import FLAVOURS, Shape, random_history, true_history
 from tests.judge.reference import is_linearizable
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("histories", [800, pytest.param(3200, marks=pytest.mark.extended)])
 def test_seeded_histories_agree(histories: int) -> None:
     tallies = run(histories, seed=11)
@@ -24,6 +25,7 @@ def test_seeded_histories_agree(histories: int) -> None:
     assert tally["by versions"] > histories / 320
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("flavour", FLAVOURS)
 def test_true_histories_are_never_flagged(flavour: str) -> None:
     for seed in range(150):

@@ -37,6 +37,7 @@ def compare(history: list[Operation]) -> str:
     return answer
 
 
+@pytest.mark.further
 def test_it_agrees_with_trying_every_order() -> None:
     answers: Counter[tuple[str, str]] = Counter()
     for seed in range(1200):
@@ -63,6 +64,7 @@ def test_no_history_at_all_makes_it_wrong(history: list[Operation], clients: lis
     compare(history)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "kinds", [("put", "cas", "get", "get"), ("append", "get", "get"), ("put", "cas", "cas", "delete", "get", "get")]
 )

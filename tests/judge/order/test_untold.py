@@ -54,6 +54,7 @@ def test_a_line_without_out_is_such_a_cas_and_one_with_null_saw_an_absent_key() 
     assert not from_json(line | {"out": None}).untold
 
 
+@pytest.mark.further
 def test_it_agrees_with_the_reference() -> None:
     answers = []
     for number in range(2000):

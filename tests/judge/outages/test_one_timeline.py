@@ -58,6 +58,7 @@ def report_data(run: RunDirectory) -> dict[str, Any]:
     return json.loads(found[1])
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("fails", [True, False], ids=["fails", "hangs"])
 @pytest.mark.parametrize("source", ["seconds", "history", "history of another machine"])
@@ -90,6 +91,7 @@ def test_all_outputs_show_the_same_outage(run: RunDirectory, source: str, fails:
     assert {column: page["series"][column] for column in series} == series
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_live_page_shows_an_outage_while_it_lasts(run: RunDirectory, seed: int) -> None:
     bands = {}

@@ -7,6 +7,7 @@ from swarmproof.judge.transactions import components as module
 from swarmproof.judge.transactions.components import ALONE, components
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("few", [0, 3000], ids=["rounds over arrays", "one by one"])
 def test_components_are_what_reaches_each_other(few: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "_FEW_EDGES", few)
@@ -31,6 +32,7 @@ def test_components_are_what_reaches_each_other(few: int, monkeypatch: pytest.Mo
     assert len(sizes) > 5
 
 
+@pytest.mark.further
 def test_a_long_chain_and_a_large_circle_are_told_apart() -> None:
     count = 6000
     nodes = np.arange(count, dtype=np.int32)

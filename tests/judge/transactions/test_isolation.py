@@ -91,6 +91,7 @@ def test_good_histories_refute_nothing(name: str) -> None:
     assert (found.anomalies, levels.strongest(found.refuted)) == ([], [levels.STRICT_SERIALIZABLE])
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", KEEPS)
 def test_an_honest_database_is_never_accused(kind: str) -> None:
     """And of some histories it is seen that it keeps no more than that."""
@@ -126,6 +127,7 @@ def lie(rng: random.Random, events: list[Event]) -> list[Event]:
     return [*events[:number], events[number]._replace(value=steps), *events[number + 1 :]]
 
 
+@pytest.mark.further
 def test_every_planted_lie_is_found() -> None:
     for seed in range(40):
         events = history("serial", 200, seed=seed, unknown=0.05, aborted=0.05)
@@ -133,6 +135,7 @@ def test_every_planted_lie_is_found() -> None:
         assert judge_appends(lie(random.Random(seed), events)).anomalies != [], seed
 
 
+@pytest.mark.further
 def test_tiny_histories_agree_with_the_exhaustive_reference() -> None:
     tally = run(400, seed=7)
     for level in (levels.SNAPSHOT, levels.STRICT_SERIALIZABLE):

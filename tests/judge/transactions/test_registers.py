@@ -67,6 +67,7 @@ def test_what_was_there_at_first_can_be_stated() -> None:
     assert levels.weakest(judge_registers([txn("x:7")], initial=8).refuted) == [levels.READ_UNCOMMITTED]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", KEEPS)
 def test_an_honest_database_is_never_accused(kind: str) -> None:
     for seed in range(6):
@@ -74,6 +75,7 @@ def test_an_honest_database_is_never_accused(kind: str) -> None:
         assert KEEPS[kind] not in found.refuted, (seed, found.anomalies)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", KEEPS)
 def test_a_large_honest_history_is_decided_in_full(kind: str) -> None:
     found = judge_registers([as_registers(event) for event in history(kind, 5000, seed=3)])
@@ -84,6 +86,7 @@ def give_up(*_: Any) -> bool:
     raise version_orders.TooManyStepsError
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("schedules", [True, False])
 @pytest.mark.parametrize("key", ["x", "unrelated"])
 def test_thousands_of_further_writes_do_not_acquit(monkeypatch: pytest.MonkeyPatch, key: str, schedules: bool) -> None:
@@ -130,6 +133,7 @@ def test_scheduling_agrees_with_the_search_over_all_pairs(histories: int) -> Non
     assert 0.2 < sum(answers) / len(answers) < 0.8
 
 
+@pytest.mark.further
 def test_tiny_histories_agree_with_the_exhaustive_reference() -> None:
     tally = run(300, seed=5, model=REGISTERS)
     assert sum(count for name, count in tally.items() if name.endswith("missed")) == 0

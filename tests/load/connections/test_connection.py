@@ -200,6 +200,7 @@ def test_a_timeout_of_the_callers_own_leaves_the_connection_usable() -> None:
         client.connection.close()
 
 
+@pytest.mark.further
 def test_a_late_reply_is_told_from_a_duplicate_and_the_connection_stays() -> None:
     timed_out = gevent.event.Event()
 
@@ -237,6 +238,7 @@ def test_a_reply_that_was_here_while_the_generator_stood_still_is_no_timeout() -
         assert client.kinds == []
 
 
+@pytest.mark.further
 def test_a_reply_that_never_comes_is_missing_once_a_later_one_was_answered() -> None:
     def skip_the_first(sock: Any) -> None:
         receive(sock, EnvelopeCodec(), 1)
@@ -490,6 +492,7 @@ def test_after_a_timeout_replies_without_ids_cannot_be_matched_so_the_connection
         assert not connection.is_open
 
 
+@pytest.mark.further
 def test_a_server_that_stops_reading_is_given_up_instead_of_filling_memory() -> None:
     with serving(lambda sock: gevent.sleep(3 * DEADLINE_S)) as port:
         client = Client(port, timeout_s=0.5)

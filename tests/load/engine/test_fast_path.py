@@ -264,6 +264,7 @@ def _outcome(script: list[tuple[str, int]], depth: int) -> tuple[int, list[str],
         served.close()
 
 
+@pytest.mark.further
 @settings(deadline=None, max_examples=60)
 @given(st.lists(deeds, max_size=8), st.sampled_from([1, 3]))
 def test_served_by_descriptor_or_not_the_outcome_is_the_same(script: list[tuple[str, int]], depth: int) -> None:

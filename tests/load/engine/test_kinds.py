@@ -204,6 +204,7 @@ def conversation(kind: Kind, depth: int) -> Iterator[tuple[Conversation, Any, An
 portions = st.tuples(st.integers(1, 4), st.floats(0, 1), st.booleans())
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("F00D, framed")
 @settings(deadline=None, max_examples=12)
 @given(st.lists(portions, min_size=1, max_size=8), st.sampled_from([1, 4]))
@@ -224,6 +225,7 @@ def test_an_honest_servers_replies_are_counted_once_each_and_nobody_is_accused(
         assert all(before != after for before, after in pairwise(states)), "on and off in turn"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("depth", [1, 4])
 @pytest.mark.parametrize("kind", KINDS.values(), ids=list(KINDS))
 def test_all_kinds_enter_the_fast_path_and_stay_there(kind: Kind, depth: int) -> None:

@@ -10,7 +10,7 @@ from tests.support.processes import ROOT
 DEADLINE_S = 60
 
 
-@pytest.mark.extended_except("raft_kv-kv://127.0.0.1:9-RaftKv: leave it out")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("scenario", "host", "why"),
     [

@@ -91,6 +91,7 @@ def eventually(condition: Any) -> None:
             gevent.sleep(0.002)
 
 
+@pytest.mark.sample(1)
 @every_kind
 @pytest.mark.parametrize("depth", [1, 4])
 def test_a_request_is_answered_wherever_the_scenario_makes_it(kind: Kind, depth: int) -> None:
@@ -140,6 +141,7 @@ def test_the_engine_checks_its_own_replies_while_the_scenario_waits() -> None:
         assert not told.bad
 
 
+@pytest.mark.further
 @every_kind
 def test_the_engine_goes_on_after_the_scenario_closed_its_connection(kind: Kind) -> None:
     with user_of(kind, 4) as (user, told, server):
@@ -153,6 +155,7 @@ def test_the_engine_goes_on_after_the_scenario_closed_its_connection(kind: Kind)
         assert not told.bad
 
 
+@pytest.mark.further
 def test_who_asks_for_a_reply_that_never_comes_hears_so() -> None:
     class Silence(EnvelopeEchoes):
         def replies(self, data: bytes) -> list[bytes]:
@@ -169,6 +172,7 @@ def test_who_asks_for_a_reply_that_never_comes_hears_so() -> None:
         assert sum(text.startswith("connection closed by server") for _, text in told.bad.elements()) == 1
 
 
+@pytest.mark.further
 def test_what_runs_within_the_engine_cannot_wait_for_a_reply_and_is_told_why() -> None:
     """A listener of a failed request, or a check: the engine would wait for itself."""
     with user_of(ALL["envelope"]) as (user, _, _):

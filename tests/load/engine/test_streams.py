@@ -95,6 +95,7 @@ def test_large_payloads_come_in_many_pieces(tmp_path: Path) -> None:
     assert result.requests("echo") > 20
 
 
+@pytest.mark.extended
 def test_users_connect_again_when_their_server_closes(tmp_path: Path) -> None:
     with ClosingServer() as server:
         result = run(server, tmp_path, requests=1000)
@@ -123,7 +124,7 @@ def test_a_refused_connection_fails_each_request_that_wanted_it(tmp_path: Path) 
     assert result.requests("echo") >= 2
 
 
-@pytest.mark.extended_except("stop0")
+@pytest.mark.extended
 @pytest.mark.parametrize("stop", [(), ("--stop-timeout", "1")])
 def test_requests_that_nobody_answers_till_the_end_are_unknown_and_neither_success_nor_failure(
     tmp_path: Path, stop: tuple[str, ...]
@@ -145,7 +146,7 @@ def test_with_a_stop_timeout_requests_under_way_are_answered_first(tmp_path: Pat
     assert server.requests == ok
 
 
-@pytest.mark.extended_except("False")
+@pytest.mark.extended
 @pytest.mark.parametrize("engine", [True, False])
 def test_locusts_table_and_our_histograms_count_the_same(tmp_path: Path, engine: bool) -> None:
     with EnvelopeServer() as server:

@@ -108,6 +108,7 @@ def test_sweeps_that_take_long_are_spread_over_turns_and_all_made(
     assert max(turns.values()) <= TURN_NS / COST_NS
 
 
+@pytest.mark.further
 def test_replies_are_read_between_sweeps_that_take_long(engine: CountingEngine, descriptors: list[int]) -> None:
     *fds, other = descriptors
     connections = _serve(engine, fds)
@@ -119,6 +120,7 @@ def test_replies_are_read_between_sweeps_that_take_long(engine: CountingEngine, 
     assert late.ended_in[0] <= min(turn for connection in connections for turn in connection.swept_in) + 1
 
 
+@pytest.mark.further
 def test_ends_of_many_connections_are_spread_over_turns(engine: CountingEngine, descriptors: list[int]) -> None:
     connections = _serve(engine, descriptors)
     for fd in descriptors:
@@ -128,6 +130,7 @@ def test_ends_of_many_connections_are_spread_over_turns(engine: CountingEngine, 
     assert max(turns.values()) <= TURN_NS / COST_NS + 1
 
 
+@pytest.mark.further
 def test_the_hub_has_its_turn_after_each_one_of_the_engine(engine: CountingEngine, descriptors: list[int]) -> None:
     """Whatever calls the engine in one round of the event loop: its descriptors, the timer by which it comes back, its
     ticker, an alarm."""
@@ -154,6 +157,7 @@ def test_the_hub_has_its_turn_after_each_one_of_the_engine(engine: CountingEngin
     assert max(Counter(rounds).values()) <= TURN_NS / COST_NS + 1
 
 
+@pytest.mark.further
 def test_a_loop_that_does_not_count_its_rounds_is_served_all_the_same(
     engine: CountingEngine, descriptors: list[int]
 ) -> None:
@@ -180,6 +184,7 @@ class Faulty(Costly):
         raise RuntimeError("a defect")
 
 
+@pytest.mark.further
 def test_a_defect_in_one_connections_turn_leaves_no_other_unserved(
     engine: CountingEngine, descriptors: list[int], capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -63,6 +63,7 @@ def test_a_spawn_message_builds_no_command_line_parser(parsers: Parsers) -> None
     assert (options.keys, options.tags, options.loglevel) == (7, ["mine"], "DEBUG"), "and only custom ones are taken"
 
 
+@pytest.mark.extended
 @pytest.mark.skipif(not version("locust").startswith("2.47."), reason="later versions build one parser per message")
 def test_without_it_each_message_builds_dozens(parsers: Parsers) -> None:
     """When Locust does this no more, `default_options.py` can go."""

@@ -63,6 +63,7 @@ def free_port() -> int:
     return free_ports(1)[0]
 
 
+@pytest.mark.extended
 def test_a_standalone_run_leaves_everything_in_a_run_directory(tmp_path: Path) -> None:
     code, output = run_locust(tmp_path, "--headless", "-u", "3", "-r", "3", "-t", "3s")
     assert code == 0, output
@@ -108,6 +109,7 @@ def test_a_run_directory_that_cannot_be_made_ends_the_run_with_one_sentence_and_
     assert "Traceback" not in output
 
 
+@pytest.mark.extended
 def test_a_failed_check_makes_locusts_exit_code_non_zero(tmp_path: Path) -> None:
     code, output = run_locust(tmp_path, "--headless", "-u", "1", "-t", "1s", CLOCKWORK_VIOLATES="1")
     assert code == 1, output
@@ -116,6 +118,7 @@ def test_a_failed_check_makes_locusts_exit_code_non_zero(tmp_path: Path) -> None
     assert "reply   payload mismatch: " in output
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "shared_disk", [pytest.param(True, marks=pytest.mark.extended), False], ids=["one-machine", "no-shared-disk"]
 )

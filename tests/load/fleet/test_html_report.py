@@ -29,6 +29,7 @@ def test_locusts_report_of_a_run_has_our_percentiles(tmp_path: Path) -> None:
     assert "missing from the HTML report" not in done.log
 
 
+@pytest.mark.further
 def test_faults_and_verdict_are_told_when_there_are_any(valid: RunDirectory) -> None:
     text = locust_sections(LatencyStore.load(valid), valid, "dark")
     assert "leader n1 killed at 4.0 s; n2 leads term 2 after 0.41 s" in text
@@ -36,12 +37,14 @@ def test_faults_and_verdict_are_told_when_there_are_any(valid: RunDirectory) -> 
     assert "#121212" in text
 
 
+@pytest.mark.further
 def test_names_of_others_stay_text(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     append_fault(run, FaultRecord(9, "kill", "<script>", chosen="<script>", requested_ns=time.monotonic_ns()))
     assert "<script>" not in locust_sections(LatencyStore.load(run), run, "light")
 
 
+@pytest.mark.extended
 def test_nothing_recorded_adds_nothing_and_half_a_run_no_error(tmp_path: Path, half_there: list[RunDirectory]) -> None:
     assert locust_sections(LatencyStore(), None, "light") == ""
     for run in half_there:

@@ -192,6 +192,7 @@ def test_a_worker_that_hangs_is_counted_as_lost(tmp_path: Path) -> None:
         master.wait(60)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("base", [pytest.param("", marks=pytest.mark.extended), "/load"])
 def test_the_web_ui_has_the_metrics_at_its_own_path(tmp_path: Path, base: str) -> None:
     port = free_port()
@@ -213,6 +214,7 @@ def test_the_web_ui_has_the_metrics_at_its_own_path(tmp_path: Path, base: str) -
         locust.close()
 
 
+@pytest.mark.extended
 def test_a_login_also_guards_the_metrics(tmp_path: Path) -> None:
     scenario = tmp_path / "guarded.py"
     scenario.write_text(GUARDED)

@@ -16,6 +16,7 @@ def thawed() -> Iterator[None]:
     gc.unfreeze()
 
 
+@pytest.mark.further
 def test_the_stack_is_looked_at_once_before_locust_does(monkeypatch: pytest.MonkeyPatch) -> None:
     resolved: list[object] = []
     real = os.path.realpath

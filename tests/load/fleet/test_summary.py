@@ -33,6 +33,7 @@ def test_reasons_are_told_with_their_counts(tmp_path: Path) -> None:
     assert "threshold  passed" in done.stdout
 
 
+@pytest.mark.extended
 def test_json_alone_is_on_standard_output(tmp_path: Path) -> None:
     done = run_locust(tmp_path, "--json", "--threshold", "p99<60s")
     (row,) = json.loads(done.stdout)

@@ -23,6 +23,7 @@ def cases(path: Path) -> dict[str, bool]:
     return {name: passed for name, passed in found.items() if name.startswith(("requests", "threshold "))}
 
 
+@pytest.mark.extended
 def test_limits_that_are_kept_and_one_that_is_missed_make_exit_code_4_and_cases(tmp_path: Path) -> None:
     limits = ("--threshold", "p99{clock tick} < 5s", "--threshold", "rate>1000000", "--threshold", "fail_ratio<1%")
     code, output = run_locust(tmp_path, *LOAD, "-t", "3s", *limits, "--junit-xml", "junit.xml")
@@ -100,6 +101,7 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
     assert "threshold  MISSED  rate during faults is " in output
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -120,6 +122,7 @@ def test_a_mistake_is_one_sentence_before_anything_starts(
     assert not (tmp_path / "runs").exists()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("their_code", "limit", "expected"),
     [
@@ -146,6 +149,7 @@ def test_a_locustfile_that_is_content_does_not_hide_a_missed_limit(
     assert result.exit_code == expected, result.log
 
 
+@pytest.mark.further
 def test_limits_and_tolerances_of_every_source_count(tmp_path: Path) -> None:
     (tmp_path / "locust.conf").write_text("threshold = rate > 1000000\nthreshold = p50 < 9s\ntolerate = overload\n")
     (tmp_path / "more.toml").write_text('[tool.locust]\nthreshold = ["mean < 9s"]\n')

@@ -22,6 +22,7 @@ from swarmproof.records.recorder import recorder
 DEADLINE_S = 20
 
 
+@pytest.mark.further
 def test_a_process_without_workers_reckons_when_a_second_is_over() -> None:
     """And not in the middle of one, of which the live page would show a part as the whole."""
     at_s: list[float] = []

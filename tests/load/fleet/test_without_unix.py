@@ -89,6 +89,7 @@ def locust(tmp_path: Path) -> Iterator[list[str]]:
         server.close()
 
 
+@pytest.mark.extended
 def test_every_name_but_run_plan_is_imported_without_the_supervisor() -> None:
     names = ", ".join(name for name in swarmproof.__all__ if name != "run_plan")
     script = f"""
@@ -137,6 +138,7 @@ def test_the_web_ui_shows_the_live_page(locust: list[str], tmp_path: Path) -> No
         process.close()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("arguments", [("swarmproof", "run", "demo"), ("locust", "--headless")], ids=lambda a: a[0])
 def test_what_needs_the_supervisor_ends_with_one_sentence(arguments: tuple[str, ...]) -> None:
     done = python("-m", *arguments)

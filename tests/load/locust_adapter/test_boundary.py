@@ -67,6 +67,7 @@ def _is_locusts(base: str, imported: set[str]) -> bool:
     return base.split(".", maxsplit=1)[0] in imported or base.endswith(("User", "TaskLoop"))
 
 
+@pytest.mark.further
 def test_only_the_adapter_depends_on_locusts_internals() -> None:
     sources = {path: path.read_text("utf-8") for path in MODULES if "locust_adapter" not in path.parts}
     near_locust = {path: text for path, text in sources.items() if re.search(r"(?i)locust|environment|user\b", text)}

@@ -273,6 +273,7 @@ def test_the_start_form_and_the_html_report_can_be_edited(environment: Any, rest
     assert "added-section" in locust.html.get_html_report(environment)
 
 
+@pytest.mark.further
 def test_csv_files_are_complete_and_escaped(environment: Any, restore: Restore, tmp_path: Path) -> None:
     for owner in (StatsCSV, StatsCSVFileWriter):
         restore(owner, *(name for name, value in vars(owner).items() if inspect.isfunction(value)))

@@ -152,6 +152,7 @@ def test_some_are_kept_together_until_somebody_asks_or_a_while_has_passed(
     assert in_locusts_table(environment) == FEW_IN_A_LOOK + 1, "the while begins anew"
 
 
+@pytest.mark.further
 @given(
     st.lists(
         st.tuples(st.integers(0, 20_000_000_000), st.integers(0, 10**9), st.integers(1, 3)),

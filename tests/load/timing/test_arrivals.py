@@ -80,6 +80,7 @@ def test_a_seed_is_a_schedule_and_another_seed_another() -> None:
     assert dues_until(of_rate("100", POISSON, 1), S) != dues_until(of_rate("100", POISSON, 2), S)
 
 
+@pytest.mark.further
 @given(
     text=st.sampled_from(["3000", "0..4000 in 2s", "50 for 1s then 5000 for 500ms then 700", "900..0 in 3s"]),
     arrivals=st.tuples(st.sampled_from(KINDS), st.integers(0, 5)),

@@ -125,6 +125,7 @@ def test_what_no_user_can_issue_in_time_is_dropped_counted_and_told(tmp_path: Pa
     assert f"dropped {load['dropped']} arrivals" in verdict.reason
 
 
+@pytest.mark.extended
 def test_a_wrong_rate_is_one_sentence_and_no_run(tmp_path: Path) -> None:
     result = run_locust("envelope", tmp_path, "--rate", "fast")
     assert result.exit_code == 2

@@ -5,6 +5,8 @@ import mmap
 import weakref
 from contextlib import closing
 
+import pytest
+
 from swarmproof.load.timing.ramp_up import BUDGET_BYTES, USERS_PER_FREEZE, RampUpFreezer
 
 
@@ -34,6 +36,7 @@ def test_only_a_new_peak_of_users_freezes_objects() -> None:
     assert not any(reference() for reference in frozen)
 
 
+@pytest.mark.further
 def test_nothing_is_frozen_beyond_the_memory_budget() -> None:
     users = 0
     gc.collect()

@@ -74,6 +74,7 @@ def test_the_web_ui_starts_a_shape_and_starts_it_again(tmp_path: Path, envelope:
         locust.close()
 
 
+@pytest.mark.extended
 def test_stages_that_cannot_be_read_are_one_sentence_and_exit_3(
     tmp_path: Path, envelope: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

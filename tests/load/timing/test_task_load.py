@@ -54,6 +54,7 @@ def percentile_s(result: LocustRun, name: str, percent: float, kind: str = RESPO
     return LatencyStore.load(result.run).histogram(f"GET {name}", kind).percentiles_us((percent,))[0] / 1e6
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("stock")
 @pytest.mark.parametrize(
     "options",
@@ -72,7 +73,7 @@ def test_tasks_start_evenly_at_the_rate(server: Server, options: tuple[str, ...]
     assert (load["rate_counts"], load["tasks_without_request"]) == ("tasks", 0)
 
 
-@pytest.mark.extended_except("fast")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
     [("Fast",), ("Stock", *WORKERS), ("Plain",), ("Spawning",), ("Ours", "--rate-counts", "tasks")],

@@ -26,6 +26,7 @@ def dump(value):
     return json.dumps(value).encode()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("framing", "encode"), [(Lines, dump), (ContentLength, dump), (MsgpackValues, msgpack.packb)])
 @given(values=st.lists(VALUES, max_size=3), size=st.integers(1, 40), garbage=st.binary(max_size=30))
 def test_messages_survive_any_split_and_garbage_is_a_protocol_error(framing, encode, values, size, garbage):
@@ -37,6 +38,7 @@ def test_messages_survive_any_split_and_garbage_is_a_protocol_error(framing, enc
         list(reader.split(garbage))
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("codec", "encode"), [(JsonRpcCodec, dump), (MsgpackRpcCodec, msgpack.packb)])
 @given(value=VALUES | st.binary(max_size=20))
 def test_any_message_has_a_usable_id_or_is_a_protocol_error(codec, encode, value):

@@ -81,6 +81,7 @@ def test_a_ping_is_answered_and_a_legacy_keepalive_is_named():
     assert (codec.ready, codec.finished) == (False, WRONG_SUBPROTOCOL)
 
 
+@pytest.mark.further
 @given(
     kind=st.sampled_from(["next", "error", "complete", None]),
     wire_id=st.sampled_from(["1", "s2", "9" * 5000, "²", 1, []]),

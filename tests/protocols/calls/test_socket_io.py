@@ -83,6 +83,7 @@ def test_empty_attachments_are_bounded():
     assert codec.finished
 
 
+@pytest.mark.further
 @given(st.lists(st.tuples(HEADS, VALUES.map(dump) | st.binary(max_size=8), st.booleans()), max_size=4))
 def test_garbage_raises_nothing_but_protocol_errors(messages):
     codec = new_codec()

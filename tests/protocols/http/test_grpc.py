@@ -77,6 +77,7 @@ def test_a_timeout_has_at_most_eight_digits_and_is_never_too_short(timeout_ns):
     assert (name, 0 <= int(count) * unit_ns - timeout_ns < unit_ns) == ("grpc-timeout", True)
 
 
+@pytest.mark.further
 @given(st.lists(st.tuples(st.just("a-bin"), st.binary()) | st.tuples(st.just("a"), st.text("a~,%="))))
 def test_metadata_survives_the_wire(metadata):
     assert list(metadata_in(Decoder().decode(metadata_fields(metadata), raw=True))) == metadata

@@ -67,6 +67,7 @@ def test_the_hpack_library_decodes_our_blocks(fields):
     assert hpack.Decoder().decode(block(*REQUEST, *fields), raw=True) == [*REQUEST, *fields]
 
 
+@pytest.mark.further
 @settings(seeded, max_examples=300)
 @given(FIELDS, st.integers(0, 500), st.binary(max_size=4), st.integers(0, 3))
 def test_a_damaged_block_is_judged_as_by_the_hpack_library(fields, at, inserted, removed):
@@ -110,6 +111,7 @@ def responses_in_steps(server, stream_id, case, body):
         yield server.end_stream(stream_id)
 
 
+@pytest.mark.further
 @settings(seeded, max_examples=25)
 @given(
     st.lists(EXCHANGE, min_size=1, max_size=4),
@@ -183,6 +185,7 @@ ANY_FRAME = st.builds(
 )
 
 
+@pytest.mark.further
 @settings(seeded, max_examples=500)
 @given(st.lists(ANY_FRAME | st.just(head()), max_size=6), st.integers(1, 20))
 def test_any_frames_end_a_stream_at_most_once_however_they_are_split(sent, size):

@@ -3,6 +3,7 @@
 import random
 
 import hpack
+import pytest
 from hpack.huffman import HuffmanEncoder
 from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
 from hpack.huffman_table import decode_huffman
@@ -37,6 +38,7 @@ VALUES = st.sampled_from([b"", b"1", b"0" * 126, b"0" * 127, b"\xff" * 20, b"z" 
 BLOCKS = st.lists(st.tuples(st.lists(st.tuples(NAMES, VALUES, st.booleans()), max_size=5), st.booleans()), max_size=6)
 
 
+@pytest.mark.further
 @quick
 @given(BLOCKS)
 def test_cached_fields_do_not_leak_between_connections(

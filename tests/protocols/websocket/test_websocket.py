@@ -365,6 +365,7 @@ messages = st.lists(
 )
 
 
+@pytest.mark.further
 @given(messages, messages, cut_places, st.booleans())
 def test_whatever_is_sent_arrives_however_it_is_cut(
     up: list[Event], down: list[Event], places: list[int], compression: bool

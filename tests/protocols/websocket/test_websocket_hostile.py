@@ -64,6 +64,7 @@ def test_every_stream_means_what_it_means_to_the_library(data: bytes, places: li
     assert without_close_reasons(feed(server, cut(data, places))) == by_the_library_alone(data)
 
 
+@pytest.mark.further
 @given(st.lists(st.binary(max_size=100) | frames), st.booleans())
 def test_garbage_never_raises_nor_grows_memory(chunks: list[bytes], as_server: bool):
     connection = opened_server(max_size=LIMIT_BYTES) if as_server else opened_client(max_size=LIMIT_BYTES)

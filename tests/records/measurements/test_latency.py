@@ -51,6 +51,7 @@ def test_a_percentile_is_the_least_value_that_so_many_do_not_exceed(recorded: li
         assert ours.percentile_us(float(percent)) == min(bucket_end, max(recorded))
 
 
+@pytest.mark.further
 @given(st.lists(st.integers(min_value=-5, max_value=2 * HIGHEST_US) | st.integers(0, 5_000), max_size=200))
 def test_one_value_after_another_makes_the_same_histogram_as_all_at_once(recorded: list[int]) -> None:
     growing = GrowingHistogram()
@@ -59,6 +60,7 @@ def test_one_value_after_another_makes_the_same_histogram_as_all_at_once(recorde
     assert growing.histogram().pack() == Histogram.of(np.array(recorded, dtype=np.int64)).pack()
 
 
+@pytest.mark.further
 @given(values)
 def test_where_ranks_need_no_rounding_percentiles_equal_those_of_the_library(recorded: list[int]) -> None:
     recorded = recorded * 100  # every whole percent is a whole rank
@@ -71,6 +73,7 @@ def test_where_ranks_need_no_rounding_percentiles_equal_those_of_the_library(rec
         assert ours.percentile_us(percent) == min(library.get_value_at_percentile(percent), max(recorded))
 
 
+@pytest.mark.further
 @given(values)
 def test_every_value_lies_within_its_bucket_and_the_bucket_is_narrow(recorded: list[int]) -> None:
     array = np.array(recorded)
@@ -80,6 +83,7 @@ def test_every_value_lies_within_its_bucket_and_the_bucket_is_narrow(recorded: l
     assert ((high - low) * 1000 <= np.maximum(low, 1000)).all()
 
 
+@pytest.mark.further
 @given(st.lists(values, min_size=1, max_size=5))
 def test_merging_parts_equals_recording_all_at_once(parts: list[list[int]]) -> None:
     merged = merge([Histogram.unpack(Histogram.of(np.array(part)).pack()) for part in parts])
@@ -196,6 +200,7 @@ def test_seconds_of_another_hosts_clock_are_moved_to_ours() -> None:
     assert store.seconds() == [1501]
 
 
+@pytest.mark.further
 def test_the_histogram_log_opens_in_the_library_and_keeps_every_count(tmp_path: Path) -> None:
     recorder = LatencyRecorder()
     for number in range(3000):

@@ -86,6 +86,7 @@ def test_a_monkey_patched_pytest_shows_the_reason_and_the_whole_path(tmp_path) -
     assert any(reason in line and report in line for line in done.stdout.splitlines() if line.startswith("E"))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [pytest.param(signal.SIGINT, marks=pytest.mark.extended), signal.SIGKILL])
 def test_nothing_outlives_the_caller(tmp_path, number) -> None:
     mark = secrets.token_hex(8)
@@ -105,6 +106,7 @@ def test_nothing_outlives_the_caller(tmp_path, number) -> None:
     assert not [path for path in tmp_path.rglob("*") if path.is_socket()]
 
 
+@pytest.mark.further
 def test_a_timeout_stops_the_run(tmp_path) -> None:
     mark = secrets.token_hex(8)
     with pytest.raises(RunTimeout):
@@ -112,11 +114,13 @@ def test_a_timeout_stops_the_run(tmp_path) -> None:
     await_nothing_left(mark)
 
 
+@pytest.mark.extended
 def test_an_unknown_scenario_option_is_a_plan_error(tmp_path) -> None:
     with pytest.raises(PlanError, match="depht"):
         run_plan(ECHO, run_time=1, out=tmp_path, options={"depht": 4})
 
 
+@pytest.mark.further
 def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     plan = ECHO | {"title": "broken start", "target": [{"kind": "envelope", "arguments": ["--no-such-flag"]}]}
     with pytest.raises(RunError) as caught:
@@ -125,6 +129,7 @@ def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     assert "broken start" in capsys.readouterr().out
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("plan", "overrides", "named"),
     [
@@ -173,6 +178,7 @@ def test_the_overrides_are_the_options_of_the_command() -> None:
     )
 
 
+@pytest.mark.further
 def test_the_command_reports_a_broken_plugin_in_one_message(tmp_path) -> None:
     package = tmp_path / "broken-1.dist-info"
     package.mkdir()

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from swarmproof.commands.run_arguments import read_arguments
 from swarmproof.running.launcher.inspection import inspect_locustfile
 
@@ -37,6 +39,7 @@ def _script(folder: Path) -> Path:
     return folder / "script.py"
 
 
+@pytest.mark.extended
 def test_an_imported_shape_is_found_and_a_required_option_is_no_obstacle(tmp_path: Path) -> None:
     script = _script(tmp_path)
     info = inspect_locustfile([script], {"STAGED": "1"})
@@ -47,6 +50,7 @@ def test_an_imported_shape_is_found_and_a_required_option_is_no_obstacle(tmp_pat
     assert not inspect_locustfile([script]).has_shape
 
 
+@pytest.mark.further
 def test_the_import_of_the_command_line_check_is_reused(tmp_path: Path) -> None:
     script = _script(tmp_path)
     read_arguments(["-f", str(script), "--colour", "red"], {})

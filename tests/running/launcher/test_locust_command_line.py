@@ -88,6 +88,7 @@ def test_a_job_with_several_files_a_configuration_and_a_worker(tmp_path: Path) -
     assert (tmp_path / "out" / "shop.html").stat().st_size
 
 
+@pytest.mark.extended
 def test_a_wrong_answer_during_the_warm_up_still_fails_the_run(tmp_path: Path) -> None:
     (tmp_path / "locustfile.py").write_text(SHOP)
     line = "run -u 2 --reset-stats -T buy --csv out --api_key k --wrong --threshold max<400ms"
@@ -111,6 +112,7 @@ def test_workers_get_a_scripts_options_that_have_the_names_of_ours(tmp_path: Pat
     assert [log for log in last_run(tmp_path).nodes_dir.glob("*/log") if "Traceback" in log.read_text()] == []
 
 
+@pytest.mark.further
 def test_a_typo_is_refused_before_anything_starts(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "--dpeth", "4", directory=tmp_path)
     assert done.returncode == 3

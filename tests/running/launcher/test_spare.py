@@ -22,6 +22,7 @@ class Idle(User):
 """
 
 
+@pytest.mark.extended
 @pytest.mark.skipif(len(getattr(os, "sched_getaffinity", lambda _: ())(0)) < 2, reason="it needs a second core")
 @pytest.mark.parametrize(
     ("keys", "is_used"), [("", True), pytest.param('env = {GEVENT_LOOP = "libev"}', False, marks=pytest.mark.extended)]
@@ -32,5 +33,6 @@ def test_the_spare_is_used_unless_the_plan_sets_variables(tmp_path: Path, keys: 
     assert f"spare {is_used} stdin b''" in swarmproof("run", "plan.toml", directory=tmp_path).stdout
 
 
+@pytest.mark.further
 def test_a_refused_plan_leaves_no_spare(tmp_path: Path) -> None:
     assert swarmproof("run", "missing.toml", directory=tmp_path).returncode == 3

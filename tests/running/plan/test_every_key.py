@@ -246,6 +246,7 @@ def attributes_read_in(*files: Path) -> set[str]:
     return {node.attr for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load)}
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("key", keys_of(Plan))
 def test_a_top_level_key_matters(key):
     if key in READ_LATER:
@@ -255,6 +256,7 @@ def test_a_top_level_key_matters(key):
     assert_matters(base, base | {key: TOP[key]}, may_be_refused=key == "network")
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("key", keys_of(LoadTable))
 def test_a_key_of_the_load_matters(key):
     without_rate = {name: value for name, value in LOAD.items() if name != "rate"}
@@ -267,12 +269,14 @@ def test_a_key_of_a_stage_matters(key):
     assert_matters({"load": load | {"stage": STAGES}}, {"load": load | {"stage": [STAGES[0] | {key: 7}, STAGES[1]]}})
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("key", EvidenceBounds.__annotations__)
 def test_a_key_of_the_evidence_reaches_a_check(key):
     assert_matters({}, {"evidence": {key: 7}})
     assert any(f'required("{key}"' in file.read_text() for file in PACKAGE.rglob("*.py"))
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if kind not in ("compose", "kubernetes")])
 def test_every_key_of_a_target_matters(kind, tmp_path):
     always = {"links"} if kind == "external" else set()
@@ -298,6 +302,7 @@ def test_every_key_of_a_container_target_is_read(kind):
     assert set(keys_of(TABLES[kind])) <= read
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("key", keys_of(FaultTable))
 def test_a_key_of_a_fault_matters(key):
     fault: dict[str, Any] = {"kind": "kill", "target": "leader"}
@@ -332,6 +337,7 @@ def parameters_of(command) -> list[str]:
     return [name for name in list(inspect.signature(command).parameters)[1:] if name != "context"]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("command", "given"),
     [(plans.run, {}), (plans.run, {"repeat": 3}), (search.capacity, {}), (search.explore, {}), (search.shrink, {})],

@@ -168,6 +168,7 @@ def test_only_where_clocks_are_set_wrong_there_are_such() -> None:
         parse_plan(text.replace("KIND", "redis") + clock.replace("leader", "sentinel1"), "my.toml")
 
 
+@pytest.mark.sample(12)
 @pytest.mark.parametrize("name", sorted(built_in_plans()))
 def test_each_built_in_plan_is_valid_and_has_a_title(name: str) -> None:
     short, plan, text = load_plan(name)
@@ -180,6 +181,7 @@ def test_the_main_plans_are_there() -> None:
     assert {"demo", "raft-failover", "envelope"} <= set(built_in_plans())
 
 
+@pytest.mark.further
 def test_folders_of_the_user_hide_neither_plans_nor_scenarios(tmp_path: Path) -> None:
     for name in ("plans", "locustfiles"):
         (tmp_path / name).mkdir()

@@ -125,6 +125,7 @@ def test_a_plans_own_stars_stay_also_in_its_copies(line):
             assert parse_plan(copy, "plan") == plan
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("words", [("run",), ("run", "--repeat", "2"), ("up",), ("explore",)], ids=" ".join)
 def test_no_command_starts_it(tmp_path, words):
     (tmp_path / "plan.toml").write_text(f'{TARGET}command = "touch started"\nenv.DB_PASSWORD = "***"\n{LOAD}')
@@ -133,11 +134,13 @@ def test_no_command_starts_it(tmp_path, words):
     assert [path.name for path in tmp_path.iterdir()] == ["plan.toml"]
 
 
+@pytest.mark.further
 def test_run_plan_refuses_it_as_a_dict(tmp_path):
     with pytest.raises(PlanError, match=r"load\.env\.API_TOKEN"):
         run_plan(tomllib.loads(f'{LOAD}env.API_TOKEN = "***"'), out=tmp_path)
 
 
+@pytest.mark.further
 def test_a_store_password_may_come_from_the_environment_and_a_doubtful_value_is_named(tmp_path, monkeypatch):
     load = LOAD.replace("envelope", "store_kv")
     (tmp_path / "plan.toml").write_text(f'{load}host = "redis://app:***@127.0.0.1:1"\nenv.BUILD = "***"')
@@ -156,6 +159,7 @@ _VALUES = st.recursive(
 )
 
 
+@pytest.mark.further
 @settings(max_examples=200, derandomize=True, deadline=None)
 @given(st.dictionaries(_NAMES, _VALUES, max_size=3))
 def test_any_shape_is_read_or_refused(values):

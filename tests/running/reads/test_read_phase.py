@@ -84,11 +84,13 @@ def _stored(folder: Path, name: str) -> Any:
     return RunDirectory.open(folder / "runs" / "latest").read_json(name)
 
 
+@pytest.mark.extended
 def test_the_process_of_the_load_reads_the_application_and_then_the_stores(tmp_path: Path) -> None:
     assert _run(tmp_path, INVARIANT, "2s") == 0
     assert _readers(tmp_path) == ["invariant loaded", "store loaded"]
 
 
+@pytest.mark.extended
 def test_a_new_process_reads_the_stores_of_a_killed_locust(tmp_path: Path) -> None:
     assert _run(tmp_path, INVARIANT + KILLED_DURING_THE_LOAD, "60s") == 3
     facts = _stored(tmp_path, "run.json")

@@ -56,6 +56,7 @@ def test_the_capacity_of_a_queue_is_found_and_drawn(tmp_path):
         assert (too_faint(page), browser.complaints) == ([], [])
 
 
+@pytest.mark.further
 def test_max_rate_is_never_exceeded_and_gives_a_lower_bound(tmp_path):
     write_locustfile(tmp_path)
     result = on_running_server(tmp_path, 1000, "queue", "--max-rate", "20/s")

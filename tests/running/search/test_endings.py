@@ -43,7 +43,7 @@ def summary_in(folder):
     return json.loads(next(folder.glob("runs/*/summary.json")).read_text())
 
 
-@pytest.mark.extended_except("run")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "words",
     [("run", "--repeat", "3", "-t", "2s"), ("explore",), ("capacity", "--threshold", "p99 < 1s")],

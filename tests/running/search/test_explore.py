@@ -12,6 +12,7 @@ from tests.support.leftovers import Command, await_nothing_left, swarmproof
 from tests.support.processes import wait_until
 
 
+@pytest.mark.further
 def test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does(tmp_path):
     result = command(tmp_path, "explore", write_plan(tmp_path, "lazy"), "--fail-fast", "--markdown", "out.md")
     baseline, kill = result["rows"]
@@ -50,11 +51,13 @@ def test_no_fault_is_blamed_for_what_fails_without_one(tmp_path):
     assert result["not_tried"]
 
 
+@pytest.mark.extended
 def test_a_budget_without_room_for_a_fault_is_no_pass(tmp_path):
     result = command(tmp_path, "explore", write_plan(tmp_path, "lazy"), "--for", "5s")
     assert (result["exit_code"], result["ending"], result["runs"]) == (2, "budget", [])
 
 
+@pytest.mark.extended
 def test_repeat_varies_the_seed_and_counts_each_verdict(tmp_path):
     plan = write_plan(tmp_path, "lazy")
     words = ("--repeat", "2", "--seed", "7", "-t", "5s", "--fault", "kill shop @2s restart 0.2s", "--csv", "own")
@@ -93,6 +96,7 @@ def test_a_script_keeps_its_own_option_called_repeat(tmp_path):
     assert swarmproof("run", plan, "--repeat", "often", "--dry-run", directory=tmp_path).returncode == 0
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("explore app/locustfile.py", "shrink app", "capacity app/plan.toml")
 @pytest.mark.parametrize(
     "words",

@@ -21,6 +21,8 @@ from tests.running.search.orders import SECRET, command, files_with_the_secret, 
 from tests.support.leftovers import swarmproof
 from tests.support.verdicts import code_of_run
 
+pytestmark = pytest.mark.further
+
 PAUSES = '[[fault]]\nkind = "pause"\ntarget = "shop"\nevery = "2s"\nat = "2s"\ncount = 2\nfor = "0.3s"\n'
 
 
@@ -74,6 +76,7 @@ def test_other_runs_are_refused(folder, tmp_path, name, change, error):
         read_finding(changed(folder, tmp_path, name, lambda values: values.update(change)), None)
 
 
+@pytest.mark.extended
 def test_an_existing_file_is_not_overwritten(folder):
     before = (folder / "app/plan.toml").read_text()
     assert swarmproof("shrink", "original", "--write", "app/plan.toml", directory=folder).returncode == 3

@@ -4,6 +4,7 @@ import itertools
 import math
 import random
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -102,6 +103,7 @@ FAULTS = st.lists(st.tuples(st.floats(0, 100), st.none() | st.floats(0.2, 30)), 
 )
 
 
+@pytest.mark.further
 @given(FAULTS, st.integers(1, 500))
 def test_every_reduction_keeps_its_faults_in_order_and_within_the_run(faults, users):
     case, reductions = Case(faults, users, 135), Reductions()

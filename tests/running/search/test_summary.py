@@ -98,6 +98,7 @@ def test_the_disk_limit_does_not_follow_links(tmp_path):
     assert (trial.link, (tmp_path / "own/file").read_text()) == (None, "precious")
 
 
+@pytest.mark.extended
 def test_text_stays_text_and_secrets_stay_out(tmp_path):
     remember_secret("hunter2-hunter2")
     text = "<script>window.ran = 1</script> | `x` @someone hunter2-hunter2"

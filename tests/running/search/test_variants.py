@@ -19,6 +19,7 @@ TEXT = st.text(st.characters(codec="utf-8"), max_size=8)
 TABLE = st.dictionaries(TEXT, st.integers(-9, 9) | st.booleans() | TEXT | st.lists(TEXT, max_size=2), max_size=3)
 
 
+@pytest.mark.further
 @given(
     st.dictionaries(st.sampled_from(["title", "load", "target", "fault"]), TEXT | TABLE | st.lists(TABLE, max_size=2))
 )
@@ -26,6 +27,7 @@ def test_a_written_plan_reads_back(values):
     assert tomllib.loads(format_plan(values)) == values
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("name", plan_files())
 def test_a_variant_of_each_built_in_plan_keeps_its_targets_and_load(name):
     base = BasePlan.open(name, Overrides())

@@ -67,6 +67,7 @@ def running(program: str, folder: Path) -> Iterator[ChildProcess]:
         guard.close()
 
 
+@pytest.mark.further
 @needs_proc
 def test_cpu_of_children_that_come_and_go_counts_once(tmp_path: Path) -> None:
     with running(BURNS, tmp_path) as node:
@@ -79,6 +80,7 @@ def test_cpu_of_children_that_come_and_go_counts_once(tmp_path: Path) -> None:
     assert node.usage() == Usage(0, 0, 0)
 
 
+@pytest.mark.further
 @needs_proc
 def test_memory_shared_between_sessions_counts_once(tmp_path: Path) -> None:
     with running(SHARES, tmp_path) as node:
@@ -139,6 +141,7 @@ def test_a_flood_keeps_both_ends_and_no_fragments(tmp_path: Path) -> None:
     assert [text for at, text in index.lines(1, 2) if at] == ["end"]
 
 
+@pytest.mark.further
 @settings(max_examples=50, derandomize=True, deadline=None)
 @given(st.lists(st.tuples(st.binary(max_size=9) | st.just(b"a\n"), st.sampled_from([1, 30, 9000])), max_size=4))
 def test_any_bytes_give_bounded_text(tmp_path_factory: pytest.TempPathFactory, writes: list[tuple[bytes, int]]) -> None:

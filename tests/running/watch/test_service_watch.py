@@ -45,6 +45,7 @@ def test_a_process_that_nobody_restarted_is_missing(watched):
     assert kinds(watch) == [EXIT]
 
 
+@pytest.mark.further
 def test_a_process_that_is_still_paused_is_unhealthy(watched):
     watch, member = watched
     member.process.pause()
@@ -52,6 +53,7 @@ def test_a_process_that_is_still_paused_is_unhealthy(watched):
     assert kinds(watch) == [UNHEALTHY_AT_END]
 
 
+@pytest.mark.further
 def test_a_crash_counts_once_in_each_test_while_the_process_is_down(watched):
     watch, member = watched
     member.process.signal(signal.SIGUSR1)

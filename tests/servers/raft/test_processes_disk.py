@@ -22,6 +22,7 @@ class ClusterWithFaultyDisks(Cluster):
         return super().command(node, "--disk-faults", str(self.disk(node)), *options)
 
 
+@pytest.mark.extended
 def test_no_write_is_acknowledged_before_a_quorum_has_synced_it(tmp_path: Path) -> None:
     """Slow followers first: the leader is quick, and needs one of them. Then all are slow."""
     with ClusterWithFaultyDisks(3, tmp_path, "--election-ms", "2500-3000", "--heartbeat-ms", "100") as cluster:
@@ -41,6 +42,7 @@ def test_no_write_is_acknowledged_before_a_quorum_has_synced_it(tmp_path: Path) 
             cluster.disk(node).unlink()
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("leader")
 @pytest.mark.parametrize("victim", ["leader", "follower"])
 def test_a_failed_sync_ends_the_node_unheard_and_nothing_acknowledged_is_lost(tmp_path: Path, victim: str) -> None:

@@ -17,6 +17,7 @@ from tests.servers.raft.cluster import Cluster, KvConnection
 from tests.support.processes import Process, ServerProcess, wait_until
 
 
+@pytest.mark.further
 def test_a_killed_leader_is_replaced_and_comes_back_with_all_data(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         first = cluster.leader()
@@ -87,6 +88,7 @@ def test_all_nodes_killed_at_once_remember_everything(tmp_path: Path) -> None:
             assert cluster.read(cluster.ids[number % 3], f"k{number}").value == str(number)
 
 
+@pytest.mark.further
 def test_a_paused_leader_that_wakes_serves_no_stale_read_and_loses_no_accepted_write(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         old = cluster.leader()
@@ -180,6 +182,7 @@ def test_a_node_that_was_away_too_long_gets_a_snapshot_and_keeps_it(tmp_path: Pa
         assert cluster.read(away, "sessions").value == "x"
 
 
+@pytest.mark.further
 def test_a_full_disk_stops_the_node_and_nothing_acknowledged_is_lost(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         leader = cluster.leader()
@@ -196,6 +199,7 @@ def test_a_full_disk_stops_the_node_and_nothing_acknowledged_is_lost(tmp_path: P
         assert cluster.read(poor, "k39").value == "v" * 20_000
 
 
+@pytest.mark.further
 def test_a_node_with_another_secret_stays_outside(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         leader = cluster.leader()
@@ -226,6 +230,7 @@ def refusal_of(command: list[str]) -> str:
         process.close()
 
 
+@pytest.mark.further
 def test_a_data_directory_that_cannot_be_used_is_refused_by_name(tmp_path: Path) -> None:
     cluster = Cluster(3, tmp_path)
     try:
@@ -250,6 +255,7 @@ def test_a_data_directory_that_cannot_be_used_is_refused_by_name(tmp_path: Path)
         cluster.close()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [
@@ -264,6 +270,7 @@ def test_options_that_make_no_sense_together_are_refused(tmp_path: Path, options
     assert sentence in refusal_of(Cluster(3, tmp_path).command(1, *options))
 
 
+@pytest.mark.further
 def test_a_port_in_use_is_refused(tmp_path: Path) -> None:
     cluster = Cluster(3, tmp_path)
     for ports in (cluster.ports, cluster.peer_ports):
@@ -291,6 +298,7 @@ def test_a_single_node_needs_no_options_and_leaves_nothing_behind() -> None:
     assert not directory.exists()
 
 
+@pytest.mark.further
 def test_a_single_node_keeps_its_data_where_it_is_told(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     directory = tmp_path / "data"
     for seq in (1, 2):
@@ -309,6 +317,7 @@ def test_a_single_node_keeps_its_data_where_it_is_told(tmp_path: Path, capsys: p
     assert "k = '1,2,'  (version" in text
 
 
+@pytest.mark.further
 def test_help_has_an_example() -> None:
     for module in ("swarmproof.servers.raft", "swarmproof.servers.raft.inspect"):
         done = subprocess.run(

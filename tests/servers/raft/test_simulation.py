@@ -35,7 +35,7 @@ def violation_with(seed: int, profile: Profile | None, seams: Seams) -> Violatio
     return None
 
 
-@pytest.mark.extended_except("0", "25")
+@pytest.mark.extended
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
 def test_every_promise_holds_in_seeds_from(first):
     operations = 0
@@ -49,6 +49,7 @@ def test_every_promise_holds_in_seeds_from(first):
     assert operations > SEEDS_PER_TEST
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("name", MUTANTS)
 def test_the_mutant_is_caught_by_name(name):
     mutant = MUTANTS[name]
@@ -106,6 +107,7 @@ class ForgetsClients(KvStateMachine):
         return super().apply(entry, request)
 
 
+@pytest.mark.further
 def test_a_state_machine_that_forgets_silent_clients_is_caught():
     profile = Profile(clients=4, max_sessions=1, drop=0.1)
     outcomes = (violation_with(seed, profile, Seams(machine=ForgetsClients)) for seed in range(30))
@@ -116,6 +118,7 @@ def test_a_state_machine_that_forgets_silent_clients_is_caught():
         assert violation_with(seed, profile, Seams()) is None
 
 
+@pytest.mark.further
 def test_disks_fail_with_input_output_errors_and_run_full():
     profile = replace(profile_of(0), troubles=("disk error",))
     told = set()
@@ -157,6 +160,7 @@ class TestCommand:
         assert "replay: python -m tests.servers.raft.simulator --seed 0" in out
         assert main(["--seeds", "3"]) == 0
 
+    @pytest.mark.further
     def test_two_processes_play_the_same_seeds(self, capsys):
         assert main(["--seeds", "4", "--jobs", "2"]) == 0
         assert "4 seeds" in capsys.readouterr().out

@@ -81,6 +81,7 @@ def counted(server: ServerProcess, reason: str) -> float:
     return metric(text, f'{server.name}_connections_closed_total{{reason="{reason}"}}')
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("what", VIOLATIONS)
 def test_wrong_frame_gets_its_code_one_line_and_one_count(server: ServerProcess, good: RawWebSocket, what: str) -> None:
     data, code = VIOLATIONS[what]
@@ -137,6 +138,7 @@ def test_injected_headers_come_back_in_no_answer_and_no_log(
     assert all(re.match(r"\d{4}-\d\d-\d\dT", line) for line in server.log().splitlines()), "no line of theirs"
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("websocket_echo")
 def test_slow_handshakes_are_given_up(server: ServerProcess, good: RawWebSocket) -> None:
     data = request(GOOD)
@@ -169,6 +171,7 @@ def test_half_frames_are_no_messages(server: ServerProcess, good: RawWebSocket) 
     wait_until(lambda: counted(server, "closed inside a message") >= 6, "the ends")
 
 
+@pytest.mark.sample(2)
 def test_flood_of_pings_is_answered_and_nobody_else_waits_long(server: ServerProcess, good: RawWebSocket) -> None:
     with RawWebSocket(server.address, GOOD) as flooding:
         for start in range(0, 5_000, 500):
@@ -210,6 +213,7 @@ def test_storm_of_closes_and_resets_leaves_nobody_behind(server: ServerProcess, 
     wait_until(lambda: metric(http_request(door, "GET", "/metrics")[1], active) == 1, "only the good one to be left")
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("websocket_echo")
 def test_compression_bomb_gets_1009_and_little_memory(server: ServerProcess, good: RawWebSocket) -> None:
     compressor = zlib.compressobj(9, zlib.DEFLATED, -15)
@@ -224,6 +228,7 @@ def test_compression_bomb_gets_1009_and_little_memory(server: ServerProcess, goo
     assert psutil.Process(server.pid).memory_info().rss - before < 24 * 2**20
 
 
+@pytest.mark.sample(9)
 @pytest.mark.parametrize("what", JSON_BOMBS)
 def test_json_bomb_is_an_error_and_no_exception(server: ServerProcess, good: RawWebSocket, what: str) -> None:
     with RawWebSocket(server.address, GOOD) as client:

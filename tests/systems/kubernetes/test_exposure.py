@@ -115,6 +115,7 @@ def test_an_ingress_keeps_its_class_tls_and_authentication(plan) -> None:
     assert entrances.url == "https://shop.example.test.fresh.test"
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("key", [UNKNOWN, NGINX + "server-snippet", "alb.ingress.kubernetes.io/inbound-cidrs"])
 def test_an_ingress_is_refused_if_it_or_its_backend_would_lose_an_annotation(plan, key: str) -> None:
     to_front = ingress("shop", {}, defaultBackend={"service": {"name": "front", "port": {"number": 80}}})
@@ -134,6 +135,7 @@ def test_the_other_ingresses_of_a_host_are_created_first(plan) -> None:
         plan(shop, admin, ingress="shop", exclude=["Ingress/admin"])
 
 
+@pytest.mark.further
 def test_without_a_possible_policy_there_is_no_outside_address(plan) -> None:
     bodies = [front("NodePort"), named("Guard", "x", "example.test/v1"), ingress("shop", {})]
     for cleared, expected in (([], "ClusterIP"), (["Guard"], "NodePort")):

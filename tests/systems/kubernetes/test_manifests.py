@@ -77,6 +77,7 @@ def test_folders_documents_anchors_and_lists_are_read(tmp_path: Path) -> None:
     assert objects["ConfigMap/c"]["data"] == {"day": "2020-01-01", "80": "x"}
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     "body",
     [
@@ -146,6 +147,7 @@ class Namespaces:
         return SimpleNamespace(describe=describe)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("may_list", [True, False])
 def test_a_word_that_ends_in_an_existing_namespace_is_refused(may_list: bool, tmp_path: Path) -> None:
     def check(body: dict, target: str = "") -> None:
@@ -209,6 +211,7 @@ def test_nothing_claims_an_address_or_a_host_of_the_real_stack(tmp_path: Path) -
     assert objects["Ingress/used"]["spec"]["tls"][0]["hosts"] == hosts
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("host", ["http://{web:81}", "http://{db:80}", "http://{wbe:80}", "http://{lost:80}"])
 def test_a_reference_must_name_a_port_of_a_service_with_a_workload(host: str, tmp_path: Path) -> None:
     with pytest.raises(PlanError):
@@ -240,6 +243,7 @@ def test_a_syntax_error_does_not_quote_the_file(tmp_path: Path) -> None:
     assert "plainword" not in str(error.value)
 
 
+@pytest.mark.further
 def test_a_damaged_manifest_is_refused_or_isolated(tmp_path: Path) -> None:
     @seed(1)
     @settings(max_examples=30, deadline=None, database=None)
@@ -273,6 +277,7 @@ URL = "http://web.$(NS).svc.cluster.local"
 SOURCES = [settings_of(NS="prod", HOST="web.shop.svc"), named("Secret", "login", stringData={"NS": "hidden"})]
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("home", ["", "shop"])
 @pytest.mark.parametrize(
     ("container", "is_refused"),

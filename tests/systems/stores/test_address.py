@@ -79,6 +79,7 @@ def test_a_hidden_password_comes_back(password: str, user: str) -> None:
     assert without_password(hidden) == (hidden, "")
 
 
+@pytest.mark.further
 @given(st.lists(st.text("ab@:/?#&=%,+' ü", min_size=1), min_size=3, max_size=3))
 def test_all_secrets_of_a_url_are_hidden_and_restored(secrets: list[str]) -> None:
     form = "redis://u:{}@n1?sentinel_password={}&tls_cert=c&tls_key_password={}"
@@ -88,6 +89,7 @@ def test_all_secrets_of_a_url_are_hidden_and_restored(secrets: list[str]) -> Non
     assert parse_store_host(hidden, taken)[1] == expected
 
 
+@pytest.mark.further
 @given(st.lists(st.sampled_from([*":/[]@,?#&=%1a", "tls", "password", "***", "redis://"]), max_size=12))
 def test_any_text_is_parsed_or_refused(pieces: list[str]) -> None:
     try:

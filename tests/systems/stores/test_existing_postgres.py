@@ -95,6 +95,7 @@ def assert_read_then_removed(path: Path) -> None:
     assert any(one.final and one.out for one in operations)
 
 
+@pytest.mark.further
 def test_a_run_leaves_nothing_behind(pair: Pair, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     url = pair.url.replace("postgres", "postgresql+psycopg") + "?sslmode=require&target_session_attrs=read-write"
     run = run_store(url, tmp_path)
@@ -157,6 +158,7 @@ def test_the_web_ui_refuses_then_cleans_up_and_a_killed_test_is_cleaned(pair: Pa
     clean(host=pair.url)
 
 
+@pytest.mark.further
 def test_clean_removes_only_runs_that_have_ended(pair: Pair) -> None:
     keeper = Housekeeper.at(pair.url, MARK)
     keeper.register()
@@ -187,6 +189,7 @@ def test_clean_removes_only_runs_that_have_ended(pair: Pair) -> None:
     psql(pair.primary, "drop table swarmproof_kv")
 
 
+@pytest.mark.further
 def test_a_run_whose_note_is_lost_is_removed_when_named(pair: Pair, capsys: pytest.CaptureFixture[str]) -> None:
     Housekeeper.at(pair.url, MARK).register()
     psql(pair.primary, f"update swarmproof_kv set key = '{MARK}/r1'")
@@ -196,6 +199,7 @@ def test_a_run_whose_note_is_lost_is_removed_when_named(pair: Pair, capsys: pyte
     clean(host=pair.url, run=MARK)
 
 
+@pytest.mark.further
 def test_a_table_that_the_owner_provides_is_not_dropped(pair: Pair) -> None:
     psql(pair.primary, "create table swarmproof_kv (key text primary key, value text)")
     keeper = Housekeeper.at(pair.url, MARK)
@@ -205,6 +209,7 @@ def test_a_table_that_the_owner_provides_is_not_dropped(pair: Pair) -> None:
     psql(pair.primary, "drop table swarmproof_kv")
 
 
+@pytest.mark.further
 def test_unusable_clusters_are_refused(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("swarmproof.targets.stores.housekeeping.FIND_LEADER_WITHIN_S", 0)
     closed = f"127.0.0.1:{free_ports(1)[0]}"
@@ -217,6 +222,7 @@ def test_unusable_clusters_are_refused(pair: Pair, monkeypatch: pytest.MonkeyPat
         Housekeeper.at(f"{pair.url}?user=app&{pair.servers.certificates.query}", MARK).preflight()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("scope", ["all tables", "tables in schema public"])
 def test_a_table_that_would_stop_a_subscriber_is_refused(pair: Pair, scope: str) -> None:
     keeper = Housekeeper.at(pair.url, MARK)
@@ -229,6 +235,7 @@ def test_a_table_that_would_stop_a_subscriber_is_refused(pair: Pair, scope: str)
     psql(pair.primary, "select pg_drop_replication_slot('subscriber'); drop publication everything")
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("host", "query", "encrypted"),
     [

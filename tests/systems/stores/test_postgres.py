@@ -22,6 +22,8 @@ from swarmproof.targets.stores.store import Node, NotDone
 from tests.support.components import require_postgres
 from tests.support.processes import wait_until
 
+pytestmark = pytest.mark.further
+
 Connect = Callable[..., PostgresStore]
 PREFIX = "it's \\ %m "
 

@@ -58,6 +58,7 @@ def check_of(folder: Path, connect: Connect, isolation: str, model: str, claims:
     return judge(run).check("isolation" if model == LIST_APPEND else "bank")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("level", "verdict"),
     [

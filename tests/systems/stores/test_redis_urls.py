@@ -112,6 +112,7 @@ def contents(server: Any) -> dict[str, str]:
     return {key: server.get(key) for key in server.scan_iter()}
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("rights", "query"),
     [
@@ -170,6 +171,7 @@ def test_tls_is_verified_and_parameters_reach_the_server(site: Site, files: Cert
         site.store(f"rediss://127.0.0.1:{port}?tls_ca={files.ca}")
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("policy", ["allkeys-random", "noeviction"])
 def test_writes_stop_before_they_displace_existing_keys(site: Site, policy: str) -> None:
     server = site.start("maxmemory 6mb", f"maxmemory-policy {policy}")

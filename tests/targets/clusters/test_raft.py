@@ -64,6 +64,7 @@ def test_a_cluster_elects_survives_its_leader_and_takes_it_back(around: Surround
     assert all(member.process.state is State.EXITED and is_free(member.port) for member in cluster.members)
 
 
+@pytest.mark.further
 def test_the_secret_is_private_and_goes_with_the_cluster(around: Surroundings) -> None:
     cluster = RaftTarget(1, around)
     cluster.start()
@@ -75,6 +76,7 @@ def test_the_secret_is_private_and_goes_with_the_cluster(around: Surroundings) -
     assert not secret.exists()
 
 
+@pytest.mark.further
 def test_a_paused_leader_is_replaced_and_does_not_answer(around: Surroundings) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
@@ -91,6 +93,7 @@ def test_a_paused_leader_is_replaced_and_does_not_answer(around: Surroundings) -
     cluster.stop()
 
 
+@pytest.mark.further
 def test_a_majority_that_is_gone_leaves_no_leader(around: Surroundings) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
@@ -114,6 +117,7 @@ def test_a_client_port_in_use_is_one_sentence(around: Surroundings) -> None:
     assert not (around.nodes_dir / "raft.secret").exists()
 
 
+@pytest.mark.further
 def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) -> None:
     cluster = RaftTarget(1, around)
     taken_port = cluster.members[0].port
@@ -123,6 +127,7 @@ def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) 
     cluster.stop()
 
 
+@pytest.mark.further
 def test_a_node_that_cannot_start_leaves_no_other_running(around: Surroundings) -> None:
     cluster = RaftTarget(3, around, arguments=["--no-such-option"])
     with pytest.raises(TargetNotStarted, match="no-such-option"):
@@ -130,6 +135,7 @@ def test_a_node_that_cannot_start_leaves_no_other_running(around: Surroundings) 
     assert all(member.process.pid is None for member in cluster.members)
 
 
+@pytest.mark.further
 def test_requests_are_pipelined_and_come_back_by_position(around: Surroundings) -> None:
     cluster = RaftTarget(1, around)
     cluster.start()
@@ -160,6 +166,7 @@ def test_nodes_of_several_clusters_have_names_and_folders_of_their_own(around: S
     assert {one.process.directory for one in raft.members}.isdisjoint(one.process.directory for one in other.members)
 
 
+@pytest.mark.further
 def test_a_killed_cluster_can_be_stopped(around: Surroundings) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()

@@ -97,6 +97,7 @@ def _ask(port: int, sentinels: str = "") -> RedisStore:
 # -- mistakes ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
@@ -115,6 +116,7 @@ def test_a_setting_that_redis_does_not_take_is_told_in_its_words(
     assert [member.process.pid for member in redis.members] == [None]
 
 
+@pytest.mark.further
 def test_settings_reach_each_node(around: Surroundings) -> None:
     require("redis-server")
     redis = RedisTarget(1, around, settings={"save": "", "appendonly": True, "maxmemory": 12_000_000})

@@ -88,6 +88,7 @@ def test_a_torn_cut_leaves_whole_pages_and_the_same_ones_for_the_same_seed(disk:
     assert left[0] == left[1] != left[2]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("names", "left"), [("journal", b"new"), ("strict", b"old")])
 def test_a_file_that_replaces_another_is_written_out_as_ext4_does(
     new_disk: Callable[..., Disk], names: str, left: bytes
@@ -116,6 +117,7 @@ def test_what_nobody_syncs_is_durable_after_a_while(guard: Guard, tmp_path: Path
         disk.close()
 
 
+@pytest.mark.further
 def test_a_torn_cut_loses_something_where_there_is_anything_to_lose(disk: Disk) -> None:
     write(disk.mount_point / "file", b"hello", synced=True)
     for seed in range(8):

@@ -55,6 +55,7 @@ LEFT = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("change", LEFT)
 def test_our_disk_keeps_only_what_was_synced(disk: Disk, change: Callable[[Path], None]) -> None:
     path = disk.mount_point / "file"

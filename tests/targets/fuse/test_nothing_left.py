@@ -66,6 +66,7 @@ def test_a_killed_supervisor_leaves_no_disk(tmp_path: Path) -> None:
     supervisor.close()
 
 
+@pytest.mark.further
 def test_the_next_disk_clears_what_a_run_left_that_was_killed_as_a_whole(tmp_path: Path, guard: Guard) -> None:
     left, other = tmp_path / "left", tmp_path / "other"
     left.mkdir()
@@ -88,6 +89,7 @@ def test_the_next_disk_clears_what_a_run_left_that_was_killed_as_a_whole(tmp_pat
     supervisor.close()
 
 
+@pytest.mark.further
 def test_nobody_goes_on_without_a_disk_that_was_killed(disk: Disk) -> None:
     (disk.mount_point / "file").write_text("x")
     os.kill(daemon_of(disk), signal.SIGKILL)
@@ -101,6 +103,7 @@ def test_nobody_goes_on_without_a_disk_that_was_killed(disk: Disk) -> None:
     assert (disk.mount_point / "file").read_text() == "x"
 
 
+@pytest.mark.further
 def test_a_disk_of_a_living_run_is_not_taken_away(disk: Disk, guard: Guard) -> None:
     second = Disk(disk.mount_point, guard=guard)
     with pytest.raises(DiskError, match="another run uses"):

@@ -104,6 +104,7 @@ print(libc.fsync(fd), os.strerror(ctypes.get_errno()), bool(seen), flush=True)
 """
 
 
+@pytest.mark.further
 def test_signals_interrupt_no_sync_but_sigkill_ends_it(disk: Disk) -> None:
     command = [sys.executable, "-c", SIGNALLED, str(disk.mount_point / "file")]
     disk.slow(0.5)

@@ -35,6 +35,7 @@ EXPECTED = {
 }
 
 
+@pytest.mark.further
 def test_faults_affect_exactly_their_routes_and_count_every_packet(tmp_path):
     require_namespaces()
     command = [sys.executable, "-m", fault_scenarios.__name__, str(tmp_path), IDLE, *EXPECTED]

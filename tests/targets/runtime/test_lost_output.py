@@ -66,6 +66,7 @@ def listens_and_handles_sigterm(process: Process, port: int) -> bool:
     return port in ports and bool(handled & 1 << (signal.SIGTERM - 1))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.extended_except("envelope-pipe", "envelope-closed", "raft-full", "protocol-pipe")
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize("name", SERVERS)
@@ -81,7 +82,7 @@ def test_a_server_listens_and_ends_with_0(name: str, loss: str, tmp_path: Path) 
         assert server.stop() == 0
 
 
-@pytest.mark.extended_except("version-pipe", "mistake-full", "threshold-pipe")
+@pytest.mark.extended
 @pytest.mark.parametrize("loss", ["pipe", "full"])
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_ends_with_a_documented_code(name: str, loss: str, tmp_path: Path) -> None:
@@ -91,6 +92,7 @@ def test_a_command_ends_with_a_documented_code(name: str, loss: str, tmp_path: P
         assert process.wait(60) == code
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("loss", "code"), [("pipe", 0), ("full", EXIT_UNREADABLE)])
 def test_the_reader_of_a_raft_log_may_stop_early(loss: str, code: int, tmp_path: Path) -> None:
     (tmp_path / "data").mkdir()

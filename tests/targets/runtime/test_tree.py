@@ -106,12 +106,14 @@ def test_a_pause_stops_all_of_it_and_a_resume_continues_all_of_it(family: ChildP
     assert not family.is_stopped_by_kernel()
 
 
+@pytest.mark.further
 def test_one_that_runs_is_enough_not_to_count_as_paused(family: ChildProcess, tmp_path: Path) -> None:
     family.pause()
     os.kill(pids(tmp_path)[-1], signal.SIGCONT)
     wait_until(lambda: not family.is_stopped_by_kernel(), "the daemon to run")
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("end", ["kill", "stop", "own end", "paused"])
 def test_it_has_ended_when_all_of_it_is_gone(end: str, family: ChildProcess, tmp_path: Path) -> None:
     everybody = pids(tmp_path)
@@ -130,6 +132,7 @@ def test_it_has_ended_when_all_of_it_is_gone(end: str, family: ChildProcess, tmp
     )
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("which", [0, 1])
 def test_nothing_is_left_when_a_keeper_is_killed(which: int, family: ChildProcess, tmp_path: Path) -> None:
     tree = family._tree
@@ -150,6 +153,7 @@ time.sleep(300)
 """
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("watched", [True, False])
 def test_nothing_is_left_when_the_supervisor_is_killed(watched: bool, tmp_path: Path) -> None:
     mark = secrets.token_hex(8)
@@ -196,6 +200,7 @@ def segments() -> list[str]:
     return [line.split()[1] for line in segment_lines()]
 
 
+@pytest.mark.further
 def test_a_postgresql_server_stands_still_with_all_of_its_processes(around: Surroundings) -> None:
     require_postgres()
     cluster = PostgresTarget(1, around)

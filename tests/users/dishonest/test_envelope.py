@@ -47,6 +47,7 @@ NAMES = {
 WHEN_DONE = (7 * QUOTA, 7 * QUOTA)
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("8")
 @pytest.mark.parametrize("depth", [1, 8])
 def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, depth: int) -> None:
@@ -92,7 +93,7 @@ def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnec
     assert result.requests("echo") > 1000
 
 
-@pytest.mark.extended_except("scripted-8")
+@pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_honest_twin_gives_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     with EnvelopeServer() as server:

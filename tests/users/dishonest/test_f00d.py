@@ -33,6 +33,7 @@ def run(
     )
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("scripted")
 def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.NAK, misdeeds.TWICE, misdeeds.STUTTER), quota=QUOTA) as device:
@@ -75,7 +76,7 @@ def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mo
     assert result.errors == expected
 
 
-@pytest.mark.extended_except("engine")
+@pytest.mark.extended
 def test_honest_devices_give_no_failure(tmp_path: Path, mode: Mode) -> None:
     for number, (device_class, options) in enumerate([(Device, ()), (FramedDevice, (*REUSE, "--depth", "8"))]):
         with device_class() as device:

@@ -35,6 +35,7 @@ def statuses(result: LocustRun) -> Counter[str]:
     return Counter(operation.status for operation in history(result) if operation.return_ns or operation.error)
 
 
+@pytest.mark.further
 def test_replies_that_break_the_protocol_are_counted_by_name(tmp_path: Path) -> None:
     kinds = (misdeeds.TWICE, misdeeds.WRONG_RESULT, misdeeds.GARBAGE, misdeeds.VERSION)
     with KvServer(kinds, quota=QUOTA) as server:
@@ -76,6 +77,7 @@ def test_bad_weather_is_no_failure_because_retries_keep_their_sequence_number(tm
     assert statuses(result).keys() == {"ok"}
 
 
+@pytest.mark.extended
 def test_operations_end_as_unknown_when_nothing_tells_their_outcome(tmp_path: Path) -> None:
     with KvServer((misdeeds.UNKNOWN,), every=1, quota=1_000_000) as server:
         result = run(tmp_path, server, options=("--timeout", "0.5"), seconds=3)

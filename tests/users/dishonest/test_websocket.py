@@ -29,6 +29,7 @@ def run(
     return run_locust(scenario, directory, *command, users=6, seconds=30, until=until, requests=requests)
 
 
+@pytest.mark.further
 @pytest.mark.extended_except("engine-8")
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_echo_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, mode: Mode, depth: int) -> None:
@@ -76,7 +77,7 @@ def test_ends_of_a_websocket_are_told_apart(tmp_path: Path, mode: Mode) -> None:
     assert "Traceback" not in result.log
 
 
-@pytest.mark.extended_except("scripted-8")
+@pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_rpc_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, mode: Mode, depth: int) -> None:
     kinds = (misdeeds.ANOTHER_RESULT, misdeeds.TWICE, misdeeds.BOTH, misdeeds.NEITHER, misdeeds.DROP)
@@ -112,7 +113,7 @@ def test_rpc_replies_without_a_usable_id_are_reported(tmp_path: Path, mode: Mode
     }
 
 
-@pytest.mark.extended_except("engine-4")
+@pytest.mark.extended
 @pytest.mark.parametrize("depth", [4])
 def test_honest_twins_give_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     for scenario, honest in (("websocket_echo", EchoServer), ("websocket_rpc", RpcServer)):

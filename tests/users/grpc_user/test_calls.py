@@ -44,6 +44,7 @@ def settled(measure):
     return values[-1]
 
 
+@pytest.mark.further
 def test_scripts_have_the_same_results_as_with_grpcio(server, stubs, sample):
     command = [sys.executable, "-P", scripts.__file__, f"127.0.0.1:{server.port}"]
     theirs = subprocess.run(
@@ -94,6 +95,7 @@ def test_a_missing_server_is_never_expected_and_can_be_waited_for(stubs, sample,
     assert (told.good.total(), told.bad.total()) == (1, 2)
 
 
+@pytest.mark.further
 def test_a_call_without_a_deadline_has_the_timeout_of_the_load_but_a_stream_has_none(server, sample):
     def slowly():
         gevent.sleep(0.7)
@@ -199,6 +201,7 @@ def test_a_killed_server_cuts_a_stream_and_a_restarting_one_fails_no_call_that_i
     assert user.environment.stats.get(COUNT, "grpc").num_failures == 1
 
 
+@pytest.mark.further
 def test_tls_checks_the_server_and_presents_a_certificate(stubs, sample, tmp_path):
     files = make_certificates(tmp_path, "DNS:shop.test")
     right = {"tls_cert": files.client_cert, "tls_key": files.client_key, "authority": "shop.test"}
@@ -274,6 +277,7 @@ def test_a_deadline_has_one_text_and_an_earlier_status_keeps_its_own(server, sam
     }
 
 
+@pytest.mark.further
 def test_a_stream_without_a_head_leaves_values_missing(server, sample, monkeypatch):
     def missing(call):
         monkeypatch.setattr(recorder.evidence, "streams", StreamWaits())

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 CYCLE = """
 import sys
 from swarmproof.users.http.messages.bodies import body_of
@@ -16,5 +18,6 @@ except ValueError:
 """
 
 
+@pytest.mark.extended
 def test_a_cycle_in_json_is_an_error_at_any_recursion_limit() -> None:
     assert subprocess.run([sys.executable, "-c", CYCLE], check=False, timeout=60).returncode == 7

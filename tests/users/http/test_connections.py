@@ -54,6 +54,7 @@ def https(certificate: tuple[str, str]) -> Iterator[Any]:
         yield server
 
 
+@pytest.mark.further
 def test_any_certificate_will_do_unless_the_class_says_otherwise(https: Any) -> None:
     class Careful(FastHttpUser):
         abstract = True
@@ -139,12 +140,14 @@ def factory_forms(certificate: tuple[str, str]) -> dict[str, dict[str, Any]]:
     return found | {"instance": {"ssl_context_factory": lambda _: 1 / 0, "__init__": set_on_instance}}
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("form", factory_forms(("", "")))
 def test_each_form_of_context_factory_works_as_in_locust(form: str, https: Any, certificate: tuple[str, str]) -> None:
     https.socket.context.verify_mode = ssl.CERT_REQUIRED
     assert on_both(factory_forms(certificate)[form], https.url) == ["{'commonName': 'localhost'}"] * 2
 
 
+@pytest.mark.further
 def test_insecure_decides_what_a_factorys_context_verifies(https: Any, certificate: tuple[str, str]) -> None:
     verifying = {"ssl_context_factory": lambda _: with_certificate(certificate)}
     wrong_name = https.url.replace("localhost", "127.0.0.1")
@@ -155,6 +158,7 @@ def test_insecure_decides_what_a_factorys_context_verifies(https: Any, certifica
     assert on_both(trusting | {"insecure": False}, https.url) == [None, None]
 
 
+@pytest.mark.further
 def test_a_factorys_context_gets_the_authorities_it_lacks(
     https: Any, certificate: tuple[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -102,6 +102,7 @@ def script_action(random):
     return random.choices(list(actions), list(actions.values()))[0]
 
 
+@pytest.mark.extended
 @pytest.mark.filterwarnings("ignore:http.cookiejar bug")
 @settings(max_examples=150, deadline=None, derandomize=True, suppress_health_check=list(HealthCheck))
 @given(st.randoms(use_true_random=True), st.sampled_from([0, 0, 0, 20]))

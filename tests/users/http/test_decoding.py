@@ -70,6 +70,7 @@ def test_a_body_that_ends_in_the_middle_of_its_data_is_a_failure(encoding: str) 
     ask(encoding, half, stream=True, read=read)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("encoding", ["gzip", "br", "zstd", "gzip, zstd"])
 def test_a_few_bytes_that_mean_many_do_not_fill_the_memory(encoding: str) -> None:
     packed = PACK[encoding](bytes(BOMB_BYTES))
@@ -124,6 +125,7 @@ def test_a_second_gzip_member_must_be_intact() -> None:
             decode(member + second, "gzip", 10_000)
 
 
+@pytest.mark.further
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(
     st.lists(st.sampled_from([b"", b"one", TEXT, bytes(1_100_000)]), min_size=1, max_size=4),

@@ -60,6 +60,7 @@ def test_json_is_refused_as_by_the_standard_library():
             body_of(None, value, None)
 
 
+@pytest.mark.further
 @seeded
 @given(st.dictionaries(SCALARS, SCALARS | st.binary() | st.lists(SCALARS, min_size=1), min_size=1, max_size=3))
 def test_forms_and_params_are_those_of_the_standard_library(data):

@@ -61,6 +61,7 @@ print(json.dumps(found))
 """
 
 
+@pytest.mark.extended
 def test_all_clients_read_events_and_fail_bad_streams_alike(tmp_path: Path) -> None:
     answers = [answer for answer in CASES for _ in ("without a block", "with one")]
     with (

@@ -43,6 +43,7 @@ def compare(data: bytes) -> bool:
     return head is not None
 
 
+@pytest.mark.further
 @given(
     st.sampled_from([b"200 OK", b"200", b"200 ", b"200  a b ", b"204 x", b"205 x", b"304 x", b"302 x", b"503 \xe9"]),
     st.lists(LINES, max_size=3),
@@ -60,6 +61,7 @@ def test_all_pairs_of_significant_fields_agree_with_llhttp() -> None:
     assert {compare(b"HTTP/1.1 %d x\r\n%b%b%b\r\n" % parts) for parts in heads} == {True, False}
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("framing", FRAMINGS[:2])
 def test_every_changed_or_inserted_byte_of_a_head_agrees_with_llhttp(framing: bytes) -> None:
     raw = b"HTTP/1.1 200 OK\r\nA: b\r\n%bConnection: close\r\nSet-Cookie: a\r\n\r\n" % framing
@@ -89,6 +91,7 @@ def compare_chunks(data: bytes, cuts: list[int]) -> None:
         assert ([answer.body for answer in answers], made.error, made.is_between) == ([whole.body], None, True)
 
 
+@pytest.mark.further
 @given(
     st.lists(
         st.tuples(
@@ -110,6 +113,7 @@ def test_generated_chunks_agree_with_llhttp(chunks: Any, large: int, last: bytes
     assert bodies == [b"".join(piece for _, piece in chunks), b"next"]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("body", [b"2\r\nab\r\n0\r\n\r\n", b"1\r\na\r\n2\r\nbc\r\n0\r\n\r\n"])
 def test_damaged_chunks_agree_with_llhttp_wherever_they_are_split(body: bytes) -> None:
     places = range(len(body))

@@ -81,6 +81,7 @@ def test_a_response_to_head_has_no_body_whatever_it_says() -> None:
     assert made.is_between
 
 
+@pytest.mark.further
 @given(st.lists(st.tuples(st.booleans(), BODIES), min_size=1, max_size=6), st.lists(st.integers(0, 1_000), max_size=6))
 @settings(max_examples=80, derandomize=True)
 def test_each_of_several_requests_under_way_has_its_own_response(asked: list[Any], cuts: list[int]) -> None:

@@ -54,6 +54,7 @@ def compare(body: bytes, content_type: str = "application/json") -> None:
     assert made.encoding == charset
 
 
+@pytest.mark.extended
 @given(TEXTS)
 @settings(max_examples=400, derandomize=True, deadline=None)
 def test_generated_json_gives_the_standard_result_or_error(body: bytes) -> None:

@@ -10,7 +10,7 @@ from tests.users.http.servers import pages
 SCENARIO = str(Path(__file__).with_name("visitor_scenario.py"))
 
 
-@pytest.mark.extended_except("options0", "options2")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "options", [(), ("--depth", "4", "--rate", "200"), ("--engine",), ("--engine", "--depth", "4")]
 )
@@ -32,6 +32,7 @@ def test_tasks_and_engine_send_and_count_the_same(tmp_path: Path, options: tuple
         assert 150 < sum(rows.values()) < 430
 
 
+@pytest.mark.extended
 def test_engine_without_fixed_requests_is_refused_with_the_way_out(tmp_path: Path) -> None:
     scenario = tmp_path / "plain.py"
     scenario.write_text(
@@ -44,6 +45,7 @@ def test_engine_without_fixed_requests_is_refused_with_the_way_out(tmp_path: Pat
     assert "--engine is not supported for Plain: give the class an engine_mix of fixed requests" in result.log
 
 
+@pytest.mark.extended
 def test_a_host_that_is_none_ends_the_run_before_it_begins(tmp_path: Path) -> None:
     result = run_locust(SCENARIO, tmp_path, "--host", "127.0.0.1:8080")
     assert result.exit_code == 1

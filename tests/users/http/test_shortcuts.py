@@ -21,6 +21,7 @@ from tests.users.http.servers import Scripted, ok
 PARTS = st.lists(st.sampled_from(["/", "/", "a", "b=1", ".", "..", "?", "#", ";", ":", "%2F", " ", "@"]), max_size=7)
 
 
+@pytest.mark.further
 @settings(max_examples=500, derandomize=True, deadline=None)
 @given(
     st.sampled_from(["http://h/a/b?c", "https://h:1/", "http://u:p@h/a", "http://h", "http://[::1]/a"]),

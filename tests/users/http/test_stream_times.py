@@ -81,6 +81,7 @@ print(json.dumps(found))
 """
 
 
+@pytest.mark.extended
 def test_only_a_stream_that_did_not_fail_early_has_a_total_time(tmp_path: Path) -> None:
     answers = [answer for answer, *_ in CASES.values()]
     with Scripted(*answers) as ours, Scripted(*answers) as plain, Scripted(*answers) as fast:

@@ -117,6 +117,7 @@ def visiting(
             server.shutdown()
 
 
+@pytest.mark.sample(1)
 @both_protocols
 def test_each_pause_shows_in_its_own_time(context: ssl.SSLContext, taken: Any, http2: bool) -> None:
     slow = ["hint", "pause", "head", "pause", "pause", "body"]
@@ -223,6 +224,7 @@ def test_each_request_has_one_first_byte_under_its_final_name(taken: Any, has_li
     assert all(0 < one.minimum <= one.maximum < TIMEOUT_S for one in times.values())
 
 
+@pytest.mark.further
 def test_pipelined_responses_have_their_own_first_bytes(taken: Any) -> None:
     def serve(listener: socket.socket) -> None:
         with listener.accept()[0] as sock:

@@ -37,6 +37,7 @@ def test_on_connect_precedes_the_requests_of_all_greenlets_on_every_connection(s
     assert (user.session, events.good) == (2, {"connect": 2, "login": 2, "echo": 10})
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("on_connect", "cause"),
     [
@@ -59,6 +60,7 @@ def test_a_failing_on_connect_fails_the_request_without_a_storm(server, on_conne
     assert not violations()
 
 
+@pytest.mark.sample(1)
 def test_a_hanging_on_connect_ends_with_its_connection(server):
     hanging = type("Hanging", (Guest,), {"on_connect": lambda user: gevent.sleep(600)})
     with in_process(hanging, server.url, timeout=0.1, connect_deadline=0.5) as (user, _):
@@ -118,6 +120,7 @@ def test_a_second_reply_is_a_violation_and_an_error_without_an_id_is_none(server
     assert violations() == [DUPLICATE]
 
 
+@pytest.mark.further
 def test_a_slow_call_times_out_without_a_violation(server):
     with in_process(JsonRpcUser, server.url, timeout=0.3) as (user, _):
         user.client.call("raw", [])
@@ -126,6 +129,7 @@ def test_a_slow_call_times_out_without_a_violation(server):
     assert "missing reply" not in violations()
 
 
+@pytest.mark.further
 def test_malformed_messages_are_violations_and_slow_the_reconnects(server):
     with in_process(JsonRpcUser, server.url) as (user, _):
         began = time.monotonic()

@@ -73,6 +73,7 @@ def test_the_timestamp_is_checked_on_request(engine, exact):
     assert set(violations()) == {text for _, text in events.bad} == ({TIMESTAMP} if exact else set())
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("engine", [False, True])
 def test_narrow_ids_wrap_around_a_slow_request_and_wrong_replies_are_found(engine):
     def changes(requests):
@@ -104,6 +105,7 @@ def test_a_server_of_another_layout_names_the_option(capsys):
     assert violations() == []
 
 
+@pytest.mark.further
 def test_logins_errors_and_readers_over_tls(tmp_path):
     class Guest(Echo):
         def on_connect(self):

@@ -40,6 +40,7 @@ def play(server, think_s):
     return seen, events.good, events.bad, dict(recorder.violations.counts)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("server", ["ws"], indirect=True)
 def test_both_paths_return_and_record_the_same(server):
     assert play(server, 0) == play(server, 1)

@@ -39,6 +39,7 @@ def test_a_stopped_user_leaves_no_exception():
     assert reported == []
 
 
+@pytest.mark.further
 def test_a_cancelled_nats_request_leaves_no_exception():
     began, reported = asyncio.Event(), []
 

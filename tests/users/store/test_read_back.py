@@ -119,6 +119,7 @@ def shown(run: RunDirectory, node: int = 1) -> list[Any]:
     return sorted((value for value in found if value is not None), key=repr)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", WRITES)
 def test_writes_that_appear_after_a_silence_are_read(kind: str, run: RunDirectory) -> None:
     node = Delayed()
@@ -130,6 +131,7 @@ def test_writes_that_appear_after_a_silence_are_read(kind: str, run: RunDirector
     assert shown(run) == WRITES[kind][1]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("kind", WRITES)
 def test_a_loss_followed_by_visible_writes_is_not_waited_for(kind: str, run: RunDirectory) -> None:
     with serving(Node(loses=2)) as host:
@@ -149,6 +151,7 @@ def test_catch_up_waits_also_for_writes_that_were_overtaken(run: RunDirectory) -
     assert shown(run) == [[1, 2, 3]]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("user_class", [Everything, WithPositions])
 @pytest.mark.parametrize("in_time", [True, False])
 def test_a_replica_is_late_only_after_the_deadline(user_class: Any, in_time: bool, run: RunDirectory) -> None:
@@ -183,6 +186,7 @@ def test_a_queue_is_read_while_outstanding_messages_arrive(
     assert set(shown(run)) == {str(number) for number in range(1, 41)}
 
 
+@pytest.mark.further
 def test_two_nodes_that_lead_are_recorded(run: RunDirectory) -> None:
     class WithTerms(Everything):
         def standing(self):
@@ -196,6 +200,7 @@ def test_two_nodes_that_lead_are_recorded(run: RunDirectory) -> None:
         assert read_back(environment, run)["store"]["leaders"] == ["n2", "n1"]
 
 
+@pytest.mark.further
 def test_a_replica_behind_a_leader_that_is_down_is_late(run: RunDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(final_reads, "BACK_WITHIN_S", 0.1)
     leader = Node()

@@ -72,6 +72,7 @@ class Forked(Node):
         return answer
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("forks", "verdict"), [(False, VALID), (True, INVALID)])
 def test_two_orders_of_the_same_writes_are_a_fork(forks: bool, verdict: str, run: RunDirectory) -> None:
     first = Node()
@@ -81,6 +82,7 @@ def test_two_orders_of_the_same_writes_are_a_fork(forks: bool, verdict: str, run
     assert check.verdict == verdict, check.reason
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("loses", "verdict"), [(0, VALID), (20, INVALID)])
 def test_registers_are_judged_by_the_level(loses: int, verdict: str, run: RunDirectory) -> None:
     with serving(Node(loses=loses)) as host:
@@ -105,6 +107,7 @@ class Bank(SmallTransactions):
             self.transaction([["w", source, str(held[source] - amount)], ["w", target, str(held[target] + amount)]])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("alone", "verdict"), [(BoundedSemaphore(), VALID), (nullcontext(), INVALID)])
 def test_the_accounts_always_hold_the_same(alone: Any, verdict: str, run: RunDirectory) -> None:
     class Accounts(Bank):

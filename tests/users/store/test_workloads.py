@@ -75,6 +75,7 @@ def do_tasks(user: Any, number: int) -> None:
         gevent.sleep(0)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("workload", CHECKS)
 def test_an_honest_server_is_believed(run: RunDirectory, workload: str) -> None:
     found = loaded(run, workload)
@@ -107,6 +108,7 @@ def test_a_message_may_come_twice(run: RunDirectory) -> None:
     assert loaded(run, "queue", "--bug", "message-twice").verdict == VALID
 
 
+@pytest.mark.further
 def test_a_lock_whose_tokens_nobody_checks_is_unknown(run: RunDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(StructuresStore, "guarded_write", Store.guarded_write)
     found = loaded(run, "lock")

@@ -249,6 +249,7 @@ def test_headers_are_sent_as_they_are_given_and_once() -> None:
     assert [value for name, value in heard[0] if name == "X-Via"] == ["one", "two"]
 
 
+@pytest.mark.further
 @given(st.lists(st.text("ab |\\:", min_size=1).map(str.strip), max_size=4))
 def test_any_value_can_be_written(values: list[str]) -> None:
     def written(value: str) -> str:
@@ -258,6 +259,7 @@ def test_any_value_can_be_written(values: list[str]) -> None:
     assert parse_headers(text) == tuple((f"X-{number}", value) for number, value in enumerate(values))
 
 
+@pytest.mark.extended
 def test_a_mistake_in_a_header_ends_the_run_before_it_begins(tmp_path: Path) -> None:
     result = run_locust("websocket_echo", tmp_path, "--host", "ws://127.0.0.1:9", "--headers", "no colon")
     assert result.exit_code == 2

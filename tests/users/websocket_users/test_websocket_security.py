@@ -57,7 +57,7 @@ def test_what_is_no_refusal(text: str) -> None:
     assert refusal_in(refuse("forbidden content").encode()) == "", "refusals are text"
 
 
-@pytest.mark.extended_except("engine0")
+@pytest.mark.extended
 @pytest.mark.parametrize("engine", [(), ("--engine",)])
 def test_the_scenario_at_the_default_limits_is_refused_and_sees_no_lie(tmp_path: Path, engine: tuple[str, ...]) -> None:
     with ServerProcess("websocket_security", "--max-refusals", "1000000") as server:

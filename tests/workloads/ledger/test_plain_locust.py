@@ -56,6 +56,7 @@ def limit(environment, **_):
 """
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("options", [[], pytest.param(["--processes", "2"], marks=pytest.mark.extended)])
 def test_counts_equal_the_files(tmp_path, options):
     (tmp_path / "shop.py").write_text(SHOP)
@@ -93,6 +94,7 @@ class Customer(User):
 """
 
 
+@pytest.mark.extended
 def test_an_unknown_verdict_sets_the_exit_code(tmp_path):
     (tmp_path / "locustfile.py").write_text(UNDECIDED)
     command = [sys.executable, "-m", "locust", "--headless", "-u1", "-t1", "--run-dir", "run"]

@@ -50,7 +50,7 @@ def assert_verdict(run: RunDirectory, ledgers: dict[str, tuple[str, int | None]]
     assert "GET" not in run.file("requests.csv").read_text()
 
 
-@pytest.mark.extended_except("0")
+@pytest.mark.extended
 @pytest.mark.parametrize("workers", [0, 2])
 def test_fault_waits_for_the_proof_and_ctrl_c_still_reads(tmp_path: Path, workers: int) -> None:
     command = json.dumps(f"{sys.executable} {Path(USERS).with_name('application.py')} {{port}}")

@@ -45,6 +45,7 @@ def run(folder: Path, script: str, run_time: int, *faults: str, rest: str = "") 
     return run_plan(folder / "plan.toml", run_time=run_time, faults=list(faults), out=folder / "runs")
 
 
+@pytest.mark.extended
 def test_faults_spare_a_listener_and_its_requests_are_not_their_effect(tmp_path):
     script = """
 def polls(client):
@@ -155,6 +156,7 @@ class Customer(FastHttpUser):
     assert (ledgers["orders"].lost, ledgers["orders"].late) == (0, 0)
 
 
+@pytest.mark.extended
 def test_a_stream_that_breaks_off_acknowledges_nothing(tmp_path):
     script = """
 import urllib.request

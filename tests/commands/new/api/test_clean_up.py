@@ -42,6 +42,7 @@ def warned(output):
     return set(re.findall(rf"{PREFIX}(\S+) may be left behind", output))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("how", ["ignored", "erased"])
 def test_a_field_whose_accepted_edit_is_lost_stays_in_the_load(app, tmp_path, how) -> None:
     lose_edits(app, how)
@@ -59,6 +60,7 @@ def test_a_run_names_that_field_and_is_no_pass(app, tmp_path, how) -> None:
     assert (done.returncode, app.objects) == (EXIT_UNKNOWN, {}), done.stdout
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("is_marked", [False, True])
 def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, capsys, is_marked) -> None:
     def keep(method, path, _):
@@ -121,6 +123,7 @@ def start(app, folder, command, *arguments, races=False):
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "number", "during"),
     [

@@ -121,6 +121,7 @@ def test_without_a_terminal_nothing_is_written_unless_yes_is_given(app, tmp_path
     assert (app.writes, list(tmp_path.iterdir())) == ([], [])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("answer", "code"), [(b"y\n", 0), (b"\n", EXIT_HARNESS)], ids=["yes", "no"])
 def test_a_terminal_is_asked(app, tmp_path, answer, code) -> None:
     ours, theirs = pty.openpty()
@@ -143,6 +144,7 @@ def test_skip_leaves_out_a_resource_and_what_needs_it(app, tmp_path) -> None:
     assert {path for _, path, *_ in app.writes} == {f"{PREFIX}/reports"}
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("number", "code"),
     [(signal.SIGINT, EXIT_INTERRUPTED), pytest.param(signal.SIGTERM, EXIT_TERMINATED, marks=pytest.mark.extended)],
@@ -203,6 +205,7 @@ def test_a_missing_or_wrong_login_gets_one_message(app, tmp_path, headers, said,
     assert SECRET not in str(error.value)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("secret", [SECRET, "banana"])
 def test_the_login_and_control_characters_reach_no_file_or_output(app, tmp_path, capsys, secret) -> None:
     app.login = f"Bearer {secret}"
@@ -215,6 +218,7 @@ def test_the_login_and_control_characters_reach_no_file_or_output(app, tmp_path,
     assert said.replace("\n", "").isprintable()
 
 
+@pytest.mark.further
 def test_the_login_is_not_sent_to_the_host_of_a_description(app, other, tmp_path) -> None:
     new_api(other, tmp_path, host=app.url, headers=[LOGIN])
     assert [(path, headers.get("Authorization")) for _, path, _, headers in other.requests] == [("/openapi.json", None)]
@@ -228,6 +232,7 @@ def test_no_redirect_leads_to_another_host(app, other, tmp_path, redirected) -> 
     assert other.requests == []
 
 
+@pytest.mark.further
 def test_a_description_may_redirect_within_its_host_but_not_forever(app, tmp_path) -> None:
     app.intercept = lambda _, path, __: path == "/old" and (302, {}, {"Location": "/openapi.json"})
     new_api(f"{app.url}/old", tmp_path / "a")
@@ -236,12 +241,14 @@ def test_a_description_may_redirect_within_its_host_but_not_forever(app, tmp_pat
         new_api(f"{app.url}/old", tmp_path / "b")
 
 
+@pytest.mark.further
 def test_remote_references_are_not_read(app, other, tmp_path) -> None:
     app.description["paths"]["/reports"]["post"]["requestBody"] = {"$ref": f"{other.url}/openapi.json#/paths"}
     new_api(app, tmp_path)
     assert other.requests == []
 
 
+@pytest.mark.further
 def test_texts_of_the_description_stay_data(app, tmp_path) -> None:
     odd = '"""\'\n$x\\;raise SystemExit#\x1b'
     paths = resource("/folders/", f"/folders/{{{odd}}}/", **{odd: {"type": "string"}})
@@ -251,6 +258,7 @@ def test_texts_of_the_description_stay_data(app, tmp_path) -> None:
     assert not any("raise SystemExit" in path.read_text() for path in tmp_path.iterdir())
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("servers", "path"), [([], PREFIX), ([{"url": "/gateway"}], PREFIX), ([{"url": "/v1"}], "/api")]
 )
@@ -260,6 +268,7 @@ def test_a_file_with_the_prefix_in_the_host(app, tmp_path, servers, path) -> Non
     assert f'MixedLoad("{PREFIX}"' in (tmp_path / "locustfile.py").read_text()
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     ("source", "given", "said"),
     [
@@ -321,6 +330,7 @@ def test_an_application_that_ignores_deletions_later_is_invalid(app, tmp_path) -
     assert run_briefly(tmp_path, "-t", "6s").returncode == 1
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_with_a_command_the_plan_starts_and_kills_the_application(tmp_path) -> None:
     command = f"{shlex.join([sys.executable, application.__file__])} {{port}} {{data}}"

@@ -261,6 +261,7 @@ def places(node):
         yield from places(one)
 
 
+@pytest.mark.further
 @seed(40)
 @settings(max_examples=60, deadline=None, database=None)
 @given(st.lists(st.tuples(st.integers(0, 10_000), JUNK), min_size=1, max_size=4))

@@ -96,6 +96,7 @@ def test_files_that_were_not_sent_or_not_fetched_do_not_pass(tmp_path):
     assert any("reads refs" in one["reason"] for one in checks.values())
 
 
+@pytest.mark.extended
 def test_a_reset_under_tls_is_an_error_and_an_orderly_end_is_not(tmp_path):
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out cert -subj /CN=a"
     subprocess.run(request.split(), cwd=tmp_path, capture_output=True, check=True)

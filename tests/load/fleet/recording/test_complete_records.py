@@ -64,6 +64,7 @@ def server() -> Iterator[Server]:
         thread.join()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("options", [(), pytest.param((*WORKER, "--stop-timeout", "1"), marks=pytest.mark.soak)])
 def test_requests_without_an_event_are_accounted_for(server: Server, tmp_path: Path, options: tuple[str, ...]) -> None:
     classes = ["Plain", "Catching", "Spawning", "Measuring", "Silent", "Thinking", "Unreporting", "Logging", "Raising"]
@@ -84,6 +85,7 @@ def test_requests_without_an_event_are_accounted_for(server: Server, tmp_path: P
     assert sum(path.startswith("/hang") for path in server.log) == len(store.unanswered()) + 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [("--stop-timeout", "600"), pytest.param(WORKER, marks=pytest.mark.extended)])
 def test_a_task_that_quits_ends_the_run_and_loses_nothing(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...]

@@ -32,6 +32,7 @@ def test_a_blocked_event_loop_is_seen_for_as_long_as_it_was_blocked() -> None:
     assert health.lag_p99_s() >= PROBE_EVERY_S * 7
 
 
+@pytest.mark.further
 def test_seconds_in_which_it_lagged_are_marked_and_others_are_not() -> None:
     before_s = int(time.monotonic()) - 1
     probe = HealthProbe()
@@ -54,6 +55,7 @@ def test_seconds_in_which_it_lagged_are_marked_and_others_are_not() -> None:
     assert elsewhere.lagged == {second + 86_400 for second in health.lagged}
 
 
+@pytest.mark.further
 def test_the_cpu_share_is_of_the_time_since_the_last_take() -> None:
     probe = HealthProbe()
     probe.start()

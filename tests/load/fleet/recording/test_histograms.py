@@ -56,6 +56,7 @@ class Turns:
             setattr(self, name, getattr(self, name) + 1)
 
 
+@pytest.mark.extended
 def test_everybody_else_has_a_turn_between_two_lines(run: RunDirectory) -> None:
     results = Results()
     with Turns() as reading:
@@ -71,6 +72,7 @@ def test_everybody_else_has_a_turn_between_two_lines(run: RunDirectory) -> None:
     }
 
 
+@pytest.mark.further
 def test_nothing_is_made_twice_when_nothing_has_arrived(run: RunDirectory) -> None:
     results = Results()
     results.write(run, 1300 * S, 0.0)
@@ -88,6 +90,7 @@ def test_nothing_is_made_twice_when_nothing_has_arrived(run: RunDirectory) -> No
     assert results.store(run, 1302 * S).seconds()[-1] == 1000 + SECONDS + 1
 
 
+@pytest.mark.further
 def test_the_next_run_waits_until_the_last_one_is_written(run: RunDirectory) -> None:
     results = Results()
     writer = gevent.spawn(results.write, run, 1300 * S, 0.0)

@@ -119,6 +119,7 @@ def test_stock_users_beside_ours_are_in_rows_and_thresholds(
     assert check.evidence["replies_checked"] == store.outcomes("envelope echo")[0]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "code", [pytest.param(0, marks=pytest.mark.extended), 1, pytest.param(3, marks=pytest.mark.extended)]
 )

@@ -28,6 +28,7 @@ def run(directory: Path, monkeypatch: pytest.MonkeyPatch, raises: str, *options:
         )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("place", "options"),
     [
@@ -58,6 +59,7 @@ def test_an_exception_of_the_users_code_makes_the_run_unknown_and_is_named(
     assert result.exit_code == 1, "plain Locust says so as well"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("place", "options"),
     [
@@ -100,6 +102,7 @@ def test_the_master_reports_an_exception_of_a_worker_that_stops_slowly(tmp_path:
     assert (tmp_path / "counts").read_text() == "[2]", "Locust's list of exceptions has them too"
 
 
+@pytest.mark.extended
 def test_where_nothing_is_raised_nothing_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     verdict = judge(run(tmp_path, monkeypatch, "nowhere").run)
     assert code_without_lag(verdict.exit_code, verdict.to_json()) == 0, verdict.to_json()

@@ -84,6 +84,7 @@ def outcomes(run: RunDirectory) -> dict[str, bool | None]:
     return {one["limit"]: one["holds"] for one in check["evidence"]["results"]}
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("client", "workers"),
     [("HttpUser", 2), pytest.param("FastHttpUser", 0, marks=extended), pytest.param("swarmproof", 2, marks=extended)],

@@ -122,6 +122,7 @@ def test_a_remote_worker_knows_the_loopback_ports_of_every_form() -> None:
     assert loopback_ports(hosts_of(environment)) == [7000, 7001]
 
 
+@pytest.mark.further
 @settings(derandomize=True, max_examples=300)
 @given(
     st.lists(st.sampled_from(["a", "ws", "://", ":", "80", "/", "@", ",", "[::1]", "?", " ", "\n", "é"])).map("".join)
@@ -166,6 +167,7 @@ class Grpc(Sender):
 """
 
 
+@pytest.mark.further
 @pytest.mark.slow
 @pytest.mark.parametrize("workers", [0, pytest.param(2, marks=pytest.mark.extended)])
 def test_the_load_reaches_the_target_and_not_the_server_that_the_classes_name(workers: int, tmp_path: Path) -> None:

@@ -138,6 +138,7 @@ def test_an_option_is_refused_without_what_it_needs(given, refused):
     assert idle([WebSocketEchoUser], **given) == refused
 
 
+@pytest.mark.further
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "code"),

@@ -53,6 +53,7 @@ def test_a_job_arrives_unchanged_and_is_not_passed_on(job: Job, monkeypatch: pyt
     assert (take_job(), take_job()) == (job, None)
 
 
+@pytest.mark.extended
 def test_an_option_reaches_locust_through_neither_its_command_line_nor_a_file(tmp_path: Path) -> None:
     secret = "open-sesame-4711"
     (tmp_path / "look.py").write_text(SCRIPT)
@@ -61,6 +62,7 @@ def test_an_option_reaches_locust_through_neither_its_command_line_nor_a_file(tm
     assert [path for path in tmp_path.rglob("*") if path.is_file() and secret.encode() in path.read_bytes()] == []
 
 
+@pytest.mark.further
 def test_the_extension_has_no_import_cycle() -> None:
     graph = grimp.build_graph("swarmproof", cache_dir=None)
     modules = graph.find_descendants("swarmproof.load.fleet")

@@ -87,6 +87,7 @@ def test_loopback_ports_are_found_in_any_address() -> None:
     assert loopback_ports(addresses) == [1, 3, 4]
 
 
+@pytest.mark.extended
 def test_ctrl_c_during_the_failover_gives_a_verdict_and_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
     process = locust("--headless -u 20 -t 30s")
     wait_until(lambda: any(fault.took_effect for fault in read_faults(run)), "the kill", WITHIN_S)
@@ -98,11 +99,13 @@ def test_ctrl_c_during_the_failover_gives_a_verdict_and_leaves_nothing(locust: L
     assert_ended(started)
 
 
+@pytest.mark.further
 def test_a_host_that_no_user_speaks_to_is_refused(locust: Locust, run: RunDirectory) -> None:
     assert locust("--headless -H http://127.0.0.1:1").wait(WITHIN_S) == 3
     assert not run.path.exists()
 
 
+@pytest.mark.extended
 def test_the_users_own_locustfile_outranks_the_main_job(tmp_path: Path) -> None:
     for name in ("pyproject.toml", "locustfiles"):
         (tmp_path / name).symlink_to(ROOT / name)

@@ -62,6 +62,7 @@ def test_a_built_in_scenario_is_what_its_plan_says(tmp_path: Path) -> None:
     assert not facts["load"]["rate"]
 
 
+@pytest.mark.extended
 def test_a_locustfile_of_ones_own_keeps_its_settings_but_not_against_the_plan(tmp_path: Path) -> None:
     (tmp_path / "locust.conf").write_text(LOCUST_CONF)
     (tmp_path / "beside.py").write_text("")

@@ -100,6 +100,7 @@ def test_lookalikes_are_refused(line: str, headers: dict[str, str]) -> None:
     assert problem(request_of(line, headers), OPTIONS)
 
 
+@pytest.mark.extended
 @given(strategies.text(), strategies.text())
 def test_no_header_breaks_the_guard(host: str, origin: str) -> None:
     headers = {"Host": host, "Origin": origin, "Sec-Fetch-Site": "cross-site"}
@@ -223,6 +224,7 @@ def test_a_refused_start_changes_nothing_and_is_a_400_except_for_the_form(ui: Ui
     assert ui.inspect() == before
 
 
+@pytest.mark.further
 def test_a_script_sets_harmless_options(tmp_path: Path) -> None:
     form = START | {"stop_timeout": "2", "reset_stats": "true", "run_dir": "here", "tags": "second"}
     with guarded_ui(tmp_path, *LOCUST) as ui:
@@ -287,6 +289,7 @@ def test_user_sets_no_attribute_that_its_form_does_not_show(ui: Ui, settings: ob
     assert ui.inspect()["weight"] == 1
 
 
+@pytest.mark.extended
 def test_a_script_starts_and_stops_a_test_under_any_name(tmp_path: Path) -> None:
     form = START | {"colour": "blue", "s3_v10_bucket": "new", "host": "http://127.0.0.2", "run_time": "", "profile": ""}
     with guarded_ui(tmp_path, *LOCUST) as ui:

@@ -68,6 +68,7 @@ def session(folder: Path, *command: str) -> Iterator[Session]:
         yield Session(folder, port, process)
 
 
+@pytest.mark.extended
 def test_edits_take_effect_or_are_refused_and_a_reset_hides_no_request(tmp_path: Path) -> None:
     with session(tmp_path, *LOCUST) as ui:
         assert ui.swarm(rate="10", run_time="1h")

@@ -36,6 +36,7 @@ def test_it_stands_between_a_client_and_a_server(echo: EchoServer) -> None:
     assert code == 0
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -71,6 +72,7 @@ def test_a_name_is_resolved_once() -> None:
     assert resolve(("::1", 9000), "--upstream") == ("::1", 9000)
 
 
+@pytest.mark.further
 def test_a_port_in_use_is_a_sentence(echo: EchoServer) -> None:
     address = f"127.0.0.1:{echo.address[1]}"
     done = subprocess.run(
@@ -102,6 +104,7 @@ def clients_of(port: int, number: int) -> Iterator[socket.socket]:
             yield socket.create_connection(("127.0.0.1", port), timeout=20)
 
 
+@pytest.mark.further
 def test_a_client_for_whom_there_is_no_descriptor_ends_alone(echo: EchoServer) -> None:
     few = 24
     limited = f"import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({few}, {few}))"

@@ -111,6 +111,7 @@ def test_status_answers_exactly_the_selected_requests_that_arrive_while_it_is_ac
     assert active.counts()[:3] == (sum(hit), 0, sum(seen) - sum(hit))
 
 
+@pytest.mark.further
 @QUICK
 @given(st.lists(exchanges(), min_size=1, max_size=6), st.integers())
 def test_replace_forwards_every_request_and_exchanges_the_selected_replies(sent: list[Exchange], seed: int) -> None:

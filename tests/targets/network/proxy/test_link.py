@@ -204,6 +204,7 @@ def test_timeout_stays_silent_and_then_closes(link: RunningLink) -> None:
         assert sock.recv(1) == b""
 
 
+@pytest.mark.further
 def test_timeout_that_is_healed_in_time_closes_nothing_that_is_whole(link: RunningLink) -> None:
     with link.connect() as sock:
         link.set("timeout=2s")

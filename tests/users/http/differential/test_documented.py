@@ -189,6 +189,7 @@ def test_the_generated_scripts_make_exceptions_only_for_these_rows() -> None:
     assert cited <= set(ROWS)
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("row", ROWS)
 def test_the_classes_differ_as_documented(row: str) -> None:
     difference, found = ROWS[row], []
