@@ -541,7 +541,7 @@ MOVED = {
     "swarmproof.workloads.ledger._indeterminate": "swarmproof.workloads.ledger.checking.indeterminate",
     "swarmproof.workloads.ledger._injected": "swarmproof.workloads.ledger.checking.injected",
     "swarmproof.workloads.ledger._invariant_client": "swarmproof.workloads.invariants.client",
-    "swarmproof.workloads.ledger._lateness": "swarmproof.workloads.ledger.checking.lateness",
+    "swarmproof.workloads.ledger._lateness": "swarmproof.workloads.ledger.readers.lateness",
     "swarmproof.workloads.ledger._library_state": "swarmproof.workloads.invariants.library_state",
     "swarmproof.workloads.ledger._listener": "swarmproof.workloads.ledger.readers.listener",
     "swarmproof.workloads.ledger._opaque_clients": "swarmproof.workloads.ledger.recording.opaque_clients",

@@ -143,6 +143,9 @@ class FinalRead:
     #: By ref or id.
     field_values: dict[str, Values] = field(default_factory=dict)
 
+    def as_step(self) -> Step:
+        return Step(READ, "", None, self.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
+
 
 @dataclass(slots=True)
 class LedgerHistory:
@@ -156,7 +159,7 @@ class LedgerHistory:
     steps: list[Step] = field(default_factory=list)
     reads_may_be_stale: bool = False
     #: The statuses that its `refused` lists.
-    _refused: list[int] = field(default_factory=list)
+    refused_statuses: list[int] = field(default_factory=list)
     resource: "ResourceFacts | None" = None
     read_problem: ReadProblem | None = None
     #: What the reader reported about it.
@@ -228,7 +231,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
             continue
         within_s, follows = event.value.get("within_s"), event.value.get("follows")
         ledger.within_s = None if within_s is None else float(within_s)
-        ledger._refused += map(int, event.value.get("refused", ()))
+        ledger.refused_statuses += map(int, event.value.get("refused", ()))
         ledger.follows = None if follows is None else str(follows)
     if retracted := {one.value[0] for one in by_kind[DETAIL] if UNOBSERVED_EDIT in one.value[3:]}:
         ledger.steps = [

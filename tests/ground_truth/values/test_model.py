@@ -2,6 +2,7 @@
 
 import random
 from collections import Counter
+from dataclasses import astuple
 
 import pytest
 from hypothesis import given, settings
@@ -137,7 +138,7 @@ def test_the_shortcut_gives_the_findings_of_the_key_checker():
         for check in (short, full):
             check.add(entry, final, with_reads=True)
         passed += not ValueCheck(END, 30)._doubtful_fields(entry, final, True)
-    found, expected = ([(one.kind, one.entry.key, *one[2:]) for one in check.findings()] for check in (short, full))
+    found, expected = ([astuple(one) for one in check.findings()] for check in (short, full))
     assert found == expected
     assert {one[0] for one in expected} == {"lost_edits", "wrong_contents", "refused_edits", "stale_reads"}
     assert passed > 750

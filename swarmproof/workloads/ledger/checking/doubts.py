@@ -1,148 +1,99 @@
-"""Finds the writes whose outcome only the script could know, so that neither their absence nor presence is judged."""
+"""The doubts that follow from the circumstances of a run. `acknowledgements` has those about single blocks."""
 
-import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Final
+from collections.abc import Iterator
 
-import numpy as np
-
-from swarmproof.judge.checker import Asked
-from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.block_traces import BlockTrace
+from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import (
-    AMBIGUOUS,
-    CONFIRMED,
-    CONTRADICTED,
-    PARTIAL,
-    REFUSED_LAST,
-    UNOBSERVED,
-    trace_of,
+    SAW,
 )
-from swarmproof.workloads.ledger.checking.indeterminate import outside_faults
-from swarmproof.workloads.ledger.checking.tally import Tally
-from swarmproof.workloads.ledger.history import Writes
-
-#: The parts of a path that may be ids.
-_IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
-#: If writes are redirected to more kinds of path than this, the paths have the names of their entries in them.
-_MAX_DESTINATIONS: Final = 3
-
-#: By cause, why only the script can know whether a write was acknowledged, and what it should do.
-_UNDECIDED: Final = {
-    PARTIAL: (
-        "the request with the ref succeeded and another failed",
-        "call ref.acknowledge() or ref.unknown() in that case",
-    ),
-    AMBIGUOUS: (
-        "different requests to one path had different results, and may be retries or separate operations",
-        "call ref.acknowledge() when the one that writes succeeds, and otherwise ref.unknown()",
-    ),
-    CONFIRMED: (
-        "a request succeeded, but another failed, or the script raised or failed the response",
-        "call ref.acknowledge() as soon as the write is confirmed, and ref.unknown() if it is not",
-    ),
-    CONTRADICTED: (
-        "a request succeeded, and a later one was refused",
-        "call ref.acknowledge() if the first stores the write, and otherwise ref.refuse()",
-    ),
-    UNOBSERVED: (
-        "swarmproof could not see the response to the write in its block",
-        "check the response in the block, and call ref.acknowledge() or ref.unknown()",
-    ),
-}
-
-_Test = Callable[[BlockTrace], bool]
+from swarmproof.records.run.load_kinds import SETUP_REMEDY
+from swarmproof.workloads.ledger.checking.audit import Audit
+from swarmproof.workloads.ledger.checking.findings import (
+    CAME_BACK,
+    LOST,
+    LOST_EDITS,
+    STALE_READS,
+    WRITE_KINDS,
+    WRONG_CONTENTS,
+    Cause,
+    Doubt,
+    Finding,
+)
+from swarmproof.workloads.ledger.checking.injected import doubtful_writes
 
 
-def why_undecided(writes: Writes, counted: Tally, asked: Asked) -> str:
-    """Describe those writes, and keep them from being counted as lost."""
-    count, why = undecided_among(writes, counted.absent_indeterminate.tolist(), asked)
-    doubtful, doubt = _doubtful_losses(writes, counted.lost, counted.copies > 0)
-    counted.visible[doubtful] = False
-    if count or doubtful:
-        return f"{plural(count + len(doubtful), 'missing write')} may be lost: {doubt or why}"
-    refused = {ref for ref, cause in writes.causes.items() if cause in (REFUSED_LAST, CONTRADICTED)}
-    rows = [row for row, ref in enumerate(writes.refs if refused else ()) if ref in refused and counted.copies[row]]
-    if not rows:
-        return ""
-    cause, remedy = _UNDECIDED[CONTRADICTED]
-    what = plural(len(rows), "existing write")
-    return f"{what} may have been refused: {cause} ({writes.trace(rows[0])}); {remedy}"
+def incomplete_records(audit: Audit) -> Iterator[Doubt]:
+    """The final read cannot be matched with a write that is unrecorded, has no id, or came after it."""
+    assert audit.tally is not None
+    if workers := audit.asked.lost_workers:
+        yield Doubt(Cause.LOST_WORKER, f"{plural(len(workers), 'worker')} died with unrecorded writes")
+    if count := int((audit.tally.missing & ~audit.tally.visible).sum()):
+        text = f"the reader uses ids, but none was assigned to {plural(count, 'write')} that must exist"
+        yield Doubt(Cause.WITHOUT_ID, text)
+    if not audit.leader and (late := [lost for lost in audit.of(LOST) if lost.step.return_ns >= lost.read.call_ns]):
+        text = f"the final read began before the acknowledgement of {plural(len(late), 'missing write')}"
+        yield Doubt(Cause.EARLY_READ, text, late)
 
 
-def undecided_among(writes: Writes, rows: Iterable[int], asked: Asked) -> tuple[int, str]:
-    """Count those among some indeterminate writes, and give the cause and remedy of the first."""
-    causes, refs = writes.causes, writes.refs
-    undecided = [row for row in rows if causes.get(refs[row]) in _UNDECIDED]
-    if CONFIRMED in causes.values():  # a fault is expected to break blocks off between their steps
-        outside = outside_faults(writes, asked)
-        undecided = [row for row in undecided if outside[row] or causes[refs[row]] != CONFIRMED]
-    if not undecided:
-        return 0, ""
-    cause, remedy = _UNDECIDED[causes[refs[undecided[0]]]]
-    request = str(writes.trace(undecided[0])) or "its request was sent after the block had ended"
-    return len(undecided), f"{cause} ({request}); {remedy}"
+def of_leader(audit: Audit) -> Iterator[Doubt]:
+    """A follower's check is no more complete than that of the ledger it follows."""
+    if (leader := audit.leader) is None:
+        return
+    if audit.leader_gap:
+        yield Doubt(Cause.LEADER, audit.leader_gap)
+    # Old rows may have been deleted meanwhile, so a list that has grown too little proves no orphan.
+    how, count = leader.how, audit.orphans.without_id
+    if how.unmatched is not None and count > (room := how.foreign if how.has_baseline else how.unmatched):
+        text = f"it has {plural(count, 'write')} without an id, but {leader.name} has only {plural(room, 'new row')}"
+        yield Doubt(Cause.LEADER, f"{text} for them; have the reader of {leader.name} return refs")
 
 
-def _doubtful_losses(writes: Writes, is_lost: Bools, is_found: Bools) -> tuple[list[int], str]:
-    """Return the missing writes whose acknowledgement may have been none, and the cause and remedy of the first."""
-    lost = [(row, writes.trace(row)) for row in np.flatnonzero(is_lost).tolist()]
-    # A 201 shows that the steps did write, and so does the script's word.
-    lost = [(row, trace) for row, trace in lost if 201 not in trace.statuses and not trace.by_script]
-    if not lost:
-        return [], ""
-    stored = list(map(trace_of, {writes.requests[row] for row in np.flatnonzero(is_found).tolist()}))
-    doubts: Sequence[tuple[_Test, str, str]] = (
-        (
-            _was_left_early(stored),
-            "the block made only the first steps of those that were stored",
-            "call ref.refuse() when leaving it without writing, or else ref.acknowledge()",
-        ),
-        (
-            _was_sent_elsewhere(stored, [trace for _, trace in lost]),
-            "it was redirected to another page than those that were stored",
-            "check the page in the block, and call ref.acknowledge() or ref.unknown()",
-        ),
-        (
-            lambda trace: any(attempt.status == 207 for attempt in trace.last_tries),
-            "status 207 can hold a failure",
-            "check its parts in the block, and call ref.acknowledge() or ref.unknown()",
-        ),
-    )
-    rows, why = [], ""
-    for row, trace in lost:
-        if doubt := next((one for one in doubts if one[0](trace)), None):
-            rows.append(row)
-            why = why or f"{doubt[1]} ({trace}); {doubt[2]}"
-    return rows, why
+def injected_statuses(audit: Audit) -> Iterator[Doubt]:
+    """A status that a fault has injected is no promise of the system."""
+    if writes := doubtful_writes(audit.of(*WRITE_KINDS), audit.origin, audit.asked):
+        count, why = len({finding.row for finding in writes}), next(iter(writes.values()))
+        yield Doubt(Cause.INJECTED_WRITE, f"{plural(count, 'write')} cannot be judged: {why}", writes)
+    if edits := audit.reopened:
+        yield Doubt(Cause.INJECTED_EDIT, f"{plural(len(edits), 'edit')} cannot be judged: {edits[0]}")
 
 
-def _was_left_early(stored: Collection[BlockTrace]) -> _Test:
-    complete = {_steps(trace) for trace in stored if not trace.by_script}
-    beginnings = {steps[:count] for steps in complete for count in range(1, len(steps))} - complete
-    return lambda trace: _steps(trace) in beginnings
+def missing_setup(audit: Audit) -> Iterator[Doubt]:
+    """A call on a connection without the requests of `on_start` may have gone to another account or database."""
+    writes, since_ns = audit.writes, audit.asked.without_setup_ns
+    if since_ns is None and not writes.without_setup:
+        return
+
+    def lacked_setup(key: str, call_ns: int, return_ns: int) -> bool:
+        return any(call_ns <= at_ns <= return_ns for at_ns in writes.without_setup.get(key, ()))
+
+    def is_in_doubt(finding: Finding) -> bool:
+        row, step, read = finding.row, finding.step, finding.read
+        return (
+            (read.kind == SAW and since_ns is not None and read.return_ns >= since_ns)
+            or (row is not None and lacked_setup(finding.key, writes.call_ns[row], writes.return_ns[row]))
+            or lacked_setup(step.key, step.call_ns, step.return_ns)
+        )
+
+    if doubtful := list(filter(is_in_doubt, audit.of(LOST, LOST_EDITS, CAME_BACK, WRONG_CONTENTS, STALE_READS))):
+        counts = Counter("missing write" if finding.kind == LOST else "wrong value" for finding in doubtful)
+        what = " and ".join(plural(count, noun) for noun, count in counts.items())
+        yield Doubt(Cause.MISSING_SETUP, f"{what} cannot be judged: {SETUP_REMEDY}", doubtful)
 
 
-def _steps(trace: BlockTrace) -> tuple[tuple[str, str], ...]:
-    return tuple((attempt.method, _IDS.sub("", attempt.path)) for attempt in trace.last_tries)
-
-
-def _was_sent_elsewhere(stored: Collection[BlockTrace], missing: Collection[BlockTrace]) -> _Test:
-    """Where each entry has a page with its name, a page that several missing writes share is none of those."""
-    usual = {path for trace in stored for path in _destinations(trace)}
-    if len(usual) > _MAX_DESTINATIONS:
-        uses = Counter(path for trace in missing for path in _destinations(trace) - usual)
-        unshared = {path for path, count in uses.items() if count == 1}
-        folders = set(map(_top_folder, usual))
-        usual |= {path for path in unshared if len(unshared) > _MAX_DESTINATIONS or _top_folder(path) in folders}
-    return lambda trace: not _destinations(trace) <= usual
-
-
-def _top_folder(path: str) -> str:
-    return path.lstrip("/").partition("/")[0]
-
-
-def _destinations(trace: BlockTrace) -> set[str]:
-    return {_IDS.sub("", attempt.location) for attempt in trace.last_tries if attempt.location and not attempt.failed}
+def unconfirmed_values(audit: Audit) -> Iterator[Doubt]:
+    """Values are checked only if reads show them as they were written."""
+    if (edits := audit.edits) is None:
+        return
+    if finding := edits.unproved:
+        who = "saw() was never given" if finding.read.kind == SAW else "the reader never returned"
+        what = "a value" if finding.field == WHOLE else f"a value of {finding.field!r}"
+        yield Doubt(
+            Cause.UNPROVED_FIELD,
+            f"{who} {what} that was written; for {finding.key} it had {label_of(finding.seen)} instead of "
+            f"{label_of(finding.written)}; either the application does not keep it, or it is read in another form",
+        )
+    if edits.values.unseen_edits and not edits.values.seen_edits and not audit.leader:
+        text = "every edit was replaced or deleted before a read showed it; keep some, or call saw()"
+        yield Doubt(Cause.UNSEEN_EDITS, text)

@@ -107,7 +107,7 @@ def entries_of(ledger: LedgerHistory) -> list[Entry]:
     groups = list(map(ordered.__getitem__, map(slice, [0, *ends], ends)))
     written = rows.tolist()
     refs = list(map(writes.refs.__getitem__, written))
-    for group, write in zip(groups, _as_steps(writes, rows, refs), strict=False):
+    for group, write in zip(groups, as_steps(writes, rows), strict=False):
         group.insert(0, write)
     keys = chain(refs, foreign_keys)
     return list(map(Entry, chain(written, repeat(None)), keys, groups, has_deletions.tolist(), has_reads.tolist()))
@@ -124,9 +124,10 @@ def _owners(writes: Writes, steps: list[Step]) -> tuple[Ints, list[str]]:
     return owners, list(foreign)
 
 
-def _as_steps(writes: Writes, rows: Ints, refs: list[str]) -> Iterator[Step]:
-    """Return the writes in these rows, which have these refs."""
+def as_steps(writes: Writes, rows: Ints) -> Iterator[Step]:
+    """Return the writes in these rows."""
     places, outcomes = rows.tolist(), np.asarray(writes.outcomes)[rows]
+    refs = list(map(writes.refs.__getitem__, places))
     columns = (
         repeat(WRITE),
         refs,

@@ -1,6 +1,6 @@
 """What became of a ledger's changes and deletions, and whether its users' reads were current."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -12,19 +12,19 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
-from swarmproof.records.histories.entry_values import WHOLE, Values, digest_of, fields_of, label_of, values_of
+from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, READ, SAW, WRITE
 from swarmproof.workloads.ledger.checking.entries import Entry
-from swarmproof.workloads.ledger.checking.tally import Tally
-from swarmproof.workloads.ledger.checking.value_check import (
+from swarmproof.workloads.ledger.checking.findings import (
     CAME_BACK,
+    EDIT_KINDS,
     LOST_EDITS,
-    REFUSED_EDITS,
     STALE_READS,
     WRONG_CONTENTS,
     Finding,
-    ValueCheck,
 )
+from swarmproof.workloads.ledger.checking.tally import Tally
+from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import (
     ACKNOWLEDGED,
     INDETERMINATE,
@@ -35,7 +35,6 @@ from swarmproof.workloads.ledger.history import (
     Writes,
 )
 
-KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
 _NULL: Final = values_of(None)
 _VALUES_OF: Final = attrgetter("values")
 #: A step that is in flight when a fault begins has been sent at most so long before.
@@ -73,9 +72,9 @@ class EntryAudit:
         self._listed_before = set(ledger.read.how.listed_before)
         self._is_follower = ledger.follows is not None
         self._within_ns = int((ledger.within_s or 0) * 1e9)
-        self._final = Step(READ, "", None, ledger.read.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
-        #: Why finding nothing would prove nothing.
-        self.gap = ""
+        self._final = ledger.read.as_step()
+        #: The first difference in a field that no read showed as it was written.
+        self.unproved: Finding | None = None
         #: The acknowledged steps that name neither a write of this test nor an entry that was listed, by kind.
         self.unmatched = Counter[str]()
         #: The number of deleted entries whose ids may belong to others now.
@@ -92,17 +91,15 @@ class EntryAudit:
             else:
                 found += self._check(entry, exists, final)
         found += self._proved(self.values.findings())
-        if self.values.unseen_edits and not self.values.seen_edits and not self._is_follower:
-            self.gap = (
-                self.gap or "every edit was replaced or deleted before a read showed it; keep some, or call saw()"
-            )
-        self.findings: dict[str, list[Finding]] = {kind: [] for kind in KINDS}
+        stale_keys = {finding.key for finding in found if finding.kind == STALE_READS}
+        self._shown_at = {entry.key: self._last_reads(entry) for entry in entries if entry.key in stale_keys}
+        self.findings: dict[str, list[Finding]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
-        for one in sorted(map(self._lost_in_fault, found), key=lambda one: one.step.call_ns):
-            subject = one.read if one.kind == STALE_READS else one.entry if one.kind == WRONG_CONTENTS else one.step
-            if (key := (one.kind, one.entry.key, getattr(subject, "call_ns", 0))) not in counted_once:
+        for finding in sorted(map(self._lost_in_fault, found), key=lambda finding: finding.step.call_ns):
+            at_ns = {STALE_READS: finding.read.call_ns, WRONG_CONTENTS: 0}.get(finding.kind, finding.step.call_ns)
+            if (key := (finding.kind, finding.key, at_ns)) not in counted_once:
                 counted_once.add(key)
-                self.findings[one.kind].append(one)
+                self.findings[finding.kind].append(finding)
 
     def _check(self, entry: Entry, exists: bool, final: Values | None) -> Iterator[Finding]:
         deletions = entry.deletions()
@@ -113,14 +110,14 @@ class EntryAudit:
         self.maybe_deleted += bool(deletions) and not exists and all(one.outcome != ACKNOWLEDGED for one in deletions)
         if deletion and exists:
             if deletion.return_ns < self._read.call_ns:
-                yield Finding(CAME_BACK, entry, deletion, self._final)
+                yield Finding(CAME_BACK, entry.key, entry.row, deletion, self._final)
             final = None
         elif not exists and entry.row is None and not self._was_there(entry):
             kind = DELETE if deletions else CHANGE
             self.unmatched.update(one.kind for one in entry.steps if one.kind == kind and one.outcome == ACKNOWLEDGED)
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
             done = (one for one in entry.steps if one.kind == CHANGE and one.outcome == ACKNOWLEDGED)
-            yield from (Finding(LOST_EDITS, entry, one, self._final) for one in done)
+            yield from (Finding(LOST_EDITS, entry.key, entry.row, one, self._final) for one in done)
         if not self._is_follower and entry.has_reads:
             entry = self._without_absences(entry)
             if deletions:
@@ -203,47 +200,43 @@ class EntryAudit:
             began_ns = read.call_ns - self._within_ns
             if read.values is not None:
                 if deletion and not exists and deletion.return_ns < began_ns:
-                    yield Finding(STALE_READS, entry, deletion, read)
+                    yield Finding(STALE_READS, entry.key, entry.row, deletion, read)
             elif existed and write.return_ns < began_ns and all(one.call_ns > read.return_ns for one in deletions):
-                yield Finding(STALE_READS, entry, write, read)
+                yield Finding(STALE_READS, entry.key, entry.row, write, read)
 
     def _proved(self, findings: Sequence[Finding]) -> Iterator[Finding]:
         """A field that was never read as it was written is probably read in another form, and proves nothing."""
         matched = self.values.matched
         proved = {READ: matched[READ] | set(self._read.how.proved_fields), SAW: matched[SAW]}
-        for one in findings:
-            if one.field in proved[one.read.kind] or one.kind != WRONG_CONTENTS:
-                yield one
-            elif not self.gap:
-                who = "the reader never returned" if one.read.kind == READ else "saw() was never given"
-                what = "a value" if one.field == WHOLE else f"a value of {one.field!r}"
-                self.gap = (
-                    f"{who} {what} that was written; for {one.entry.key} it had {label_of(one.seen)} "
-                    f"instead of {label_of(one.written)}; either the application does not keep it, "
-                    "or it is read in another form"
-                )
+        for finding in findings:
+            if finding.field in proved[finding.read.kind] or finding.kind != WRONG_CONTENTS:
+                yield finding
+            else:
+                self.unproved = self.unproved or finding
+
+    def _last_reads(self, entry: Entry) -> dict[str, dict[str, int]]:
+        """Return, by field and digest, when the last read began that showed it. The latest come first."""
+        reads = [(step.values, step.call_ns) for step in reversed(entry.steps) if step.kind == SAW]
+        last: dict[str, dict[str, int]] = defaultdict(dict)
+        for values, call_ns in ((self._state(entry)[1], LARGEST), *reads):
+            for name, token in fields_of(values):
+                last[name].setdefault(digest_of(token), call_ns)
+        return last
 
     def has_caught_up(self, stale: Finding) -> bool:
         """Return whether a later read shows that the entry has left the stale value behind."""
-        if not stale.written:
-            return True
-        return bool(self._shown_after(stale, stale.read.call_ns) - {digest_of(stale.seen)})
+        shown = self._shown_at[stale.key][stale.field].items()
+        others = (at_ns for digest, at_ns in shown if digest != digest_of(stale.seen))
+        return not stale.written or next(others, 0) > stale.read.call_ns
 
-    def _shown_after(self, one: Finding, since_ns: int) -> set[str]:
-        """Return the digests that later reads, and the final one, had in the field of a finding."""
-        later = [step.values for step in one.entry.steps if step.kind == SAW and step.call_ns > since_ns]
-        reads = (*later, self._state(one.entry)[1])
-        return {digest_of(token) for values in reads for name, token in fields_of(values) if name == one.field}
-
-    def _lost_in_fault(self, one: Finding) -> Finding:
+    def _lost_in_fault(self, finding: Finding) -> Finding:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
-        if one.kind != STALE_READS or one.step.kind != CHANGE:
-            return one
-        healed = [fault.healed_ns for fault in self._asked.faults if fault.healed_ns]
-        since_ns = max((at for at in healed if one.step.return_ns < at < one.read.call_ns - self._within_ns), default=0)
-        if not since_ns:
-            return one
-        return one if digest_of(one.written) in self._shown_after(one, since_ns) else one._replace(kind=LOST_EDITS)
+        if finding.kind != STALE_READS or finding.step.kind != CHANGE:
+            return finding
+        shown_ns = self._shown_at[finding.key][finding.field].get(digest_of(finding.written), 0)
+        since_ns, until_ns = max(finding.step.return_ns, shown_ns - 1), finding.read.call_ns - self._within_ns
+        is_lost = any(fault.healed_ns and since_ns < fault.healed_ns < until_ns for fault in self._asked.faults)
+        return replace(finding, kind=LOST_EDITS) if is_lost else finding
 
 
 def _is_foreign(entry: Entry, values: Values) -> bool:

@@ -20,6 +20,7 @@ from swarmproof.records.histories.ledgers import (
     WRITE,
 )
 from swarmproof.records.run.observations import Observation
+from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit, unexplained_steps
 from swarmproof.workloads.ledger.checking.evidence import (
     MAX_EXAMPLES,
@@ -29,7 +30,7 @@ from swarmproof.workloads.ledger.checking.evidence import (
     relative_to_fault,
     seconds,
 )
-from swarmproof.workloads.ledger.checking.value_check import (
+from swarmproof.workloads.ledger.checking.findings import (
     CAME_BACK,
     LOST_EDITS,
     REFUSED_EDITS,
@@ -51,10 +52,10 @@ VIOLATIONS: Final = {
 def add_evidence(
     facts: dict[str, Any], findings: Mapping[str, Sequence[Finding]], writes: Writes, asked: Asked
 ) -> None:
-    """Add the count, refs, marks and examples of each kind."""
+    """Add the refs, marks and examples of each kind."""
     for kind, found in findings.items():
-        keys = [redact(one.entry.key) for one in found]
-        facts[kind], facts[f"{kind}_refs"] = len(found), list(dict.fromkeys(keys))[:MAX_REFS]
+        keys = [redact(one.key) for one in found]
+        facts[f"{kind}_refs"] = list(dict.fromkeys(keys))[:MAX_REFS]
         facts["marks"] += marks(kind, np.array([one.step.call_ns for one in found], np.int64), keys, asked)
         facts["examples"] += [_example(one, writes, asked) for one in found[:MAX_EXAMPLES]]
 
@@ -69,6 +70,8 @@ def violations(facts: Mapping[str, Any]) -> Iterator[str]:
         yield f"{entries(wrong)} {'has' if wrong == 1 else 'have'} wrong contents"
     if refused := facts.get(REFUSED_EDITS):
         yield f"{plural(refused, 'refused edit')} took effect"
+    if stale := facts.get(STALE_READS):  # their observation cannot make the verdict worse, and so is not shown
+        yield f"{share(stale, facts['reads_of_users'], 'read')} stale"
 
 
 def why_valid(facts: Mapping[str, Any], compared: int) -> str:
@@ -80,17 +83,18 @@ def why_valid(facts: Mapping[str, Any], compared: int) -> str:
     return f"after {listed}, the final read has the right entries{contents}"
 
 
-def observations(name: str, ledger: LedgerHistory, audit: EntryAudit | None, asked: Asked) -> Iterator[Observation]:
+def observations(audit: Audit, stale: Sequence[Finding]) -> Iterator[Observation]:
     """Report stale reads, and changes and deletions without a clear outcome."""
-    if audit and (stale := audit.findings[STALE_READS]):
+    name, ledger, asked = audit.name, audit.ledger, audit.asked
+    if audit.edits and stale:
         oldest = max(stale, key=lambda one: one.read.call_ns - one.step.return_ns)
-        reads = plural(sum(step.kind == SAW for step in ledger.steps), "read")
+        reads = plural(audit.step_counts["reads_of_users"], "read")
         were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
         age = lasting(oldest.read.call_ns - oldest.step.return_ns)
         text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {_sentence(oldest, asked)}"
         if not ledger.reads_may_be_stale:
             yield Observation(STALE_ENTRY_READS, name, text)
-        elif any(map(audit.has_caught_up, stale)):
+        elif any(map(audit.edits.has_caught_up, stale)):
             yield Observation(STALE_RESPONSES, name, text)
         else:
             yield Observation(UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost")
@@ -131,8 +135,8 @@ def entries(count: int, adjective: str = "") -> str:
 def _example(one: Finding, writes: Writes, asked: Asked) -> dict[str, Any]:
     return {
         "kind": one.kind,
-        "ref": redact(one.entry.key),
-        "id": None if one.entry.row is None else writes.ids[one.entry.row],
+        "ref": redact(one.key),
+        "id": None if one.row is None else writes.ids[one.row],
         "outcome": OUTCOME_NAMES[one.step.outcome],
         "attempts": 1,
         "sent_s": seconds(one.step.call_ns, asked),
@@ -143,7 +147,7 @@ def _example(one: Finding, writes: Writes, asked: Asked) -> dict[str, Any]:
 
 
 def _sentence(one: Finding, asked: Asked) -> str:
-    step, key = one.step, redact(one.entry.key)
+    step, key = one.step, redact(one.key)
     subject = key if one.field == WHOLE else f"{redact(one.field)} of {key}"
     if step.kind == DELETE:
         did = f"the deletion of {key}"

@@ -1,61 +1,52 @@
 """Keeps what the script itself deleted or changed, outside a ledger's blocks, from being blamed on the application."""
 
-from collections.abc import Collection
-from typing import NamedTuple
+from collections.abc import Iterator
 
-import numpy as np
-
-from swarmproof.judge.checker import Asked
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import CHANGE, DELETE, Reading
-from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
+from swarmproof.records.histories.ledgers import (
+    CHANGE,
+    DELETE,
+)
+from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.entry_evidence import entries
-from swarmproof.workloads.ledger.checking.tally import Tally
-from swarmproof.workloads.ledger.checking.value_check import LOST_EDITS, STALE_READS, WRONG_CONTENTS
-from swarmproof.workloads.ledger.history import LedgerHistory
+from swarmproof.workloads.ledger.checking.findings import (
+    LOST,
+    LOST_EDITS,
+    STALE_READS,
+    WRONG_CONTENTS,
+    Cause,
+    Doubt,
+)
 from swarmproof.workloads.ledger.recording.untracked import untracked
 
 
-class Excuses(NamedTuple):
-    """Each method removes the findings that are in doubt, and returns why the check is then incomplete."""
+def outside_edits(audit: Audit) -> Iterator[Doubt]:
+    """Each untracked deletion excuses one missing write. The untracked changes excuse all other contents, or none."""
+    if audit.leader:
+        return
+    lost, edits, faults = audit.of(LOST), audit.edits, audit.asked.faults
+    # A list that never showed a key cannot show that it was deleted.
+    is_unproved = edits and edits.unmatched[DELETE] and not audit.how.lookup
+    count, what = _untracked(audit, DELETE) if lost or is_unproved else (0, "")
+    if count:
+        lost.sort(key=lambda found: -min((abs(found.step.call_ns - fault.effect_ns) for fault in faults), default=0))
+        text = f"{plural(len(lost[:count]), 'missing write')} may have been deleted: {what}" if lost else what
+        yield Doubt(Cause.OUTSIDE_EDIT, text, lost[:count])
+    differing = audit.of(LOST_EDITS, WRONG_CONTENTS, STALE_READS)
+    keys = {finding.key for finding in differing}
+    count, what = (
+        _untracked(audit, CHANGE) if edits and (keys or edits.unproved or edits.unmatched[CHANGE]) else (0, "")
+    )
+    if count and count >= len(keys):
+        text = f"{entries(len(keys))} with other contents may have been changed: {what}" if keys else what
+        yield Doubt(Cause.OUTSIDE_EDIT, text, differing)
 
-    ledger: LedgerHistory
-    everyone: Collection[LedgerHistory]
-    how: Reading
-    edits: EntryAudit | None
 
-    def for_missing_writes(self, counted: Tally, asked: Asked) -> str:
-        """Each untracked deletion excuses one, those furthest from a fault first."""
-        rows = np.flatnonzero(counted.lost)
-        # A list that never showed a key cannot show that it was deleted.
-        is_unproved = self.edits and self.edits.unmatched[DELETE] and not self.how.lookup
-        count, what = self._untracked(DELETE) if len(rows) or is_unproved else (0, "")
-        if not (count and len(rows)):
-            return what if count else ""
-        call = np.asarray(self.ledger.writes.call_ns)[rows]
-        distances = [np.abs(call - fault.effect_ns) for fault in asked.faults] or [-call]
-        counted.visible[rows[np.argsort(-np.min(distances, axis=0), kind="stable")[:count]]] = False
-        return f"{plural(min(count, len(rows)), 'missing write')} may have been deleted: {what}"
-
-    def for_other_contents(self) -> str:
-        """The untracked changes excuse all such entries, or none."""
-        if self.edits is None:
-            return ""
-        kinds = LOST_EDITS, WRONG_CONTENTS, STALE_READS
-        keys = {one.entry.key for kind in kinds for one in self.edits.findings[kind]}
-        is_in_doubt = keys or self.edits.gap or self.edits.unmatched[CHANGE]
-        count, what = self._untracked(CHANGE) if is_in_doubt else (0, "")
-        if not count or count < len(keys):
-            return ""
-        for kind in kinds:
-            self.edits.findings[kind].clear()
-        return f"{entries(len(keys))} with other contents may have been changed: {what}" if keys else what
-
-    def _untracked(self, kind: str) -> tuple[int, str]:
-        """Count the changes or deletions that are recorded for no entry, and say what they were."""
-        count, name = untracked(kind, self.how.edit_requests, self.ledger, self.everyone)
-        unmatched = self.edits.unmatched[kind] if self.edits else 0
-        if count:
-            return count + unmatched, f"{plural(count, 'request')} {name} succeeded outside a {kind}() block"
-        blocks = plural(unmatched, f"{kind}() block")
-        return unmatched, f"{blocks} named no entry that the reader lists; pass the ref, or assign() the id"
+def _untracked(audit: Audit, kind: str) -> tuple[int, str]:
+    """Count the changes or deletions that are recorded for no entry, and say what they were."""
+    count, name = untracked(kind, audit.how.edit_requests, audit.ledger, audit.everyone)
+    unmatched = audit.edits.unmatched[kind] if audit.edits else 0
+    if count:
+        return count + unmatched, f"{plural(count, 'request')} {name} succeeded outside a {kind}() block"
+    blocks = plural(unmatched, f"{kind}() block")
+    return unmatched, f"{blocks} named no entry that the reader lists; pass the ref, or assign() the id"

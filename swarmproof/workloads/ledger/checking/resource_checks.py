@@ -13,10 +13,11 @@ from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.records.run.observations import Observation
+from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
+from swarmproof.workloads.ledger.checking.findings import LOST_EDITS, WRONG_CONTENTS, Cause, Conclusion
 from swarmproof.workloads.ledger.checking.resource_coverage import BlindDeletions, blind_deletions
 from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
-from swarmproof.workloads.ledger.checking.value_check import LOST_EDITS, WRONG_CONTENTS
 from swarmproof.workloads.ledger.history import REFUSED, LedgerHistory
 
 #: By race: its subject, what a violation is, and what a pass is.
@@ -49,22 +50,23 @@ class _Coverage(NamedTuple):
     lacks_updates: bool
 
 
-def _coverage(ledger: LedgerHistory, audit: EntryAudit | None, gap: str, asked: Asked) -> _Coverage:
+def _coverage(ledger: LedgerHistory, audit: EntryAudit | None, conclusion: Conclusion, asked: Asked) -> _Coverage:
     if audit is None:
         return _Coverage(blind_deletions(ledger, asked), 0, 0, 0, lacks_updates=False)
     seen, unseen = audit.values.seen_edits, audit.values.unseen_edits
-    wrong = min(unseen, len(audit.findings[LOST_EDITS]) + len(audit.findings[WRONG_CONTENTS]))
-    lacks_updates = bool(gap and gap == audit.gap and unseen and not seen)
+    wrong = min(unseen, len(conclusion.proven[LOST_EDITS]) + len(conclusion.proven[WRONG_CONTENTS]))
+    lacks_updates = (
+        conclusion.doubt(Cause.UNSEEN_EDITS) is not None and conclusion.doubts[0].cause >= Cause.UNPROVED_FIELD
+    )
     return _Coverage(blind_deletions(ledger, asked), audit.maybe_deleted, seen + wrong, unseen - wrong, lacks_updates)
 
 
-def resource_checks(
-    name: str, ledger: LedgerHistory, check: Check, *, audit: EntryAudit | None, gap: str, asked: Asked
-) -> list[Check]:
-    """`check` is that of the ledger alone, and `gap` is why that proves nothing."""
+def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[Check]:
+    """`check` is that of the ledger alone."""
+    name, ledger = audit.name, audit.ledger
     facts = ledger.resource
     assert facts is not None
-    covered = _coverage(ledger, audit, gap, asked)
+    covered = _coverage(ledger, audit.edits, conclusion, audit.asked)
     check = _with_duplicates(name, ledger, facts, _qualified(name, ledger, facts, covered, check))
     check = _recounted(name, facts, covered, check)
     omitted = [one for one in check.not_checked if not one.startswith(f"duplicates in {name}")]

@@ -18,13 +18,14 @@ from swarmproof.records.histories.entry_values import Values, digest_of, fields_
 from swarmproof.records.histories.ledgers import CHANGE, READ, SAW, WRITE
 from swarmproof.records.histories.operations import FAIL, INFO, OK, Operation
 from swarmproof.workloads.ledger.checking.entries import Entry
+from swarmproof.workloads.ledger.checking.findings import (
+    LOST_EDITS,
+    REFUSED_EDITS,
+    STALE_READS,
+    WRONG_CONTENTS,
+    Finding,
+)
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step
-
-LOST_EDITS: Final = "lost_edits"
-WRONG_CONTENTS: Final = "wrong_contents"
-REFUSED_EDITS: Final = "refused_edits"
-STALE_READS: Final = "stale_reads"
-CAME_BACK: Final = "came_back"
 
 _STATUSES: Final = {ACKNOWLEDGED: OK, INDETERMINATE: INFO, REFUSED: FAIL}
 #: The history of so many operations is held at a time.
@@ -34,18 +35,6 @@ _BATCH: Final = 50_000
 _NO_TOKEN: Final = "\t"
 
 _Use = tuple[Step, str]
-
-
-class Finding(NamedTuple):
-    """A read that contradicts a step. The tokens are "" where existence is at stake."""
-
-    kind: str
-    entry: Entry
-    step: Step
-    read: Step
-    field: str = ""
-    written: str = ""
-    seen: str = ""
 
 
 class _Key(NamedTuple):
@@ -239,7 +228,7 @@ class ValueCheck:
         def finding(kind: str, edit: int, read: int) -> Iterator[Finding]:
             if (written := uses[edit]) and (seen := uses[read]):
                 key = keys[int(history.key[read])]
-                yield Finding(kind, key.entry, written[0], seen[0], key.field, written[1], seen[1])
+                yield Finding(kind, key.entry.key, key.entry.row, written[0], seen[0], key.field, written[1], seen[1])
 
         lost = lost_writes(history, lineage)
         unwritten = unwritten_values(history, lineage.findings, lineage.undecided)

@@ -15,8 +15,8 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run.faults import read_faults
-from swarmproof.workloads.ledger.checking.lateness import Lateness
 from swarmproof.workloads.ledger.readers.expectations import Expectations, ValueSeries, writes_and_expectations
+from swarmproof.workloads.ledger.readers.lateness import Lateness
 from swarmproof.workloads.ledger.readers.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import why_truncated

@@ -1,0 +1,140 @@
+"""Compares a ledger's records with its final read, and keeps the findings. Nothing changes them afterwards."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.run_events import Ints
+from swarmproof.judge.verdict import plural
+from swarmproof.records.histories.ledgers import (
+    SAW,
+    STOPPED,
+    Reading,
+)
+from swarmproof.workloads.ledger.checking.entries import Entry, as_steps, entries_of
+from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit, release_deleted, reopen_deletions, step_counts
+from swarmproof.workloads.ledger.checking.findings import (
+    WRITE_KINDS,
+    Finding,
+)
+from swarmproof.workloads.ledger.checking.injected import reopen_steps
+from swarmproof.workloads.ledger.checking.tally import Tally, tally
+from swarmproof.workloads.ledger.history import (
+    INDETERMINATE,
+    LedgerHistory,
+    ReadProblem,
+)
+
+
+class Audit:
+    """A follower is compared with the writes and steps of its `leader`, whose `Conclusion.gap` is `leader_gap`."""
+
+    def __init__(
+        self,
+        name: str,
+        ledgers: Mapping[str, LedgerHistory],
+        asked: Asked,
+        leader: "Audit | None" = None,
+        leader_gap: str = "",
+    ) -> None:
+        self.name, self.asked, self.leader, self.leader_gap = name, asked, leader, leader_gap
+        self.ledger = ledger = ledgers[name]
+        self.everyone = ledgers.values()
+        #: The ledger that has the blocks.
+        self.origin: LedgerHistory = leader.origin if leader else ledger
+        self.writes, self.steps = self.origin.writes, self.origin.steps
+        self.how = ledger.read.how if ledger.read else Reading()
+        #: For each edit that an injected status has made indeterminate, why.
+        self.reopened = reopen_steps(ledger.steps, asked)
+        reopen_deletions(ledger.steps, asked)
+        self.entries: Sequence[Entry] = leader.entries if leader else entries_of(ledger)
+        self.step_counts = step_counts(self.steps) if self.how.has_values or ledger.steps else {}
+        self.outcomes: Ints = self._outcomes()
+        self.tally: Tally | None = None
+        self.edits: EntryAudit | None = None
+        #: By kind, in the order of their steps.
+        self.findings: dict[str, list[Finding]] = {}
+        #: Why nothing could be compared, if `tally` is None.
+        self.obstacle = self._obstacle() or self._compare()
+        self.orphans = self._orphans()
+
+    def of(self, *kinds: str) -> list[Finding]:
+        return [finding for kind in kinds for finding in self.findings.get(kind, ())]
+
+    def _outcomes(self) -> Ints:
+        leader = self.leader
+        if not (leader and leader.tally):
+            return np.array(self.ledger.writes.outcomes, np.int64)
+        outcomes = leader.tally.outcomes_of_follower()
+        if self.how.reconnections is not None:  # a deletion takes back no message
+            deleted = list(leader.tally.released)
+            outcomes[deleted] = np.minimum(outcomes[deleted], leader.outcomes[deleted])
+        return outcomes
+
+    def _obstacle(self) -> str:
+        ledger, refs, asked = self.ledger, self.ledger.writes.refs, self.asked
+        if ledger.follows and not (self.leader and self.leader.tally):
+            return f"it follows {ledger.follows}, which could not be checked"
+        if len(set(refs)) < len(refs):
+            return f"the ref {Counter(refs).most_common(1)[0][0]!r} was used for several writes"
+        # A correct reader finds nothing if the run has separated the folder that it reads from the one that is written.
+        if ledger.read_problem is ReadProblem.PROOF_FAILED and asked.split_folders:
+            return (
+                f"the reader was not proved, possibly because swarmproof split a folder: {asked.split_folders[0]}; "
+                f"mount the outer folder in both services; otherwise: {ledger.problem_detail}"
+            )
+        if asked.lost_workers and not ledger.problem and any(step.kind != SAW for step in self.steps):
+            return f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes, which may be edits"
+        return ledger.problem
+
+    def _compare(self) -> str:
+        """Compute the findings, or return why that is impossible."""
+        if (read := self.ledger.read) is None:
+            return ReadProblem.NOT_READ.describe("")
+        required = self.outcomes.copy()
+        released = release_deleted(self.entries, required) if not self.leader or self.how.has_values else []
+        counted = replace(tally(self.writes, required, read), released=released)
+        if counted.is_ambiguous:
+            return "the reader's values match both refs and ids; use refs that cannot be mistaken for ids"
+        self.tally, final = counted, read.as_step()
+        for kind, mask in zip(WRITE_KINDS, (counted.lost, counted.duplicated, counted.refused_present), strict=True):
+            rows = np.flatnonzero(mask)
+            rows = rows[np.argsort(np.asarray(self.writes.call_ns)[rows], kind="stable")]
+            steps = zip(rows.tolist(), as_steps(self.writes, rows), strict=True)
+            self.findings[kind] = [Finding(kind, step.key, row, step, final) for row, step in steps]
+        if self.how.has_values or (self.entries and not self.leader):
+            self.edits = EntryAudit(self.entries, self.writes, self.ledger, counted, self.asked)
+            self.findings |= self.edits.findings
+        return ""
+
+    def _orphans(self) -> "Orphans":
+        leader = self.leader
+        if not (self.tally and leader and leader.tally):
+            return Orphans([])
+        exists, absent = self.tally.copies > 0, leader.tally.absent_indeterminate
+        rows = self._completed(absent[exists[absent]])
+        interrupted = int(exists[absent].sum()) - len(rows)
+        is_unseen = ~leader.tally.visible & (self.outcomes == INDETERMINATE) & exists
+        without_id = [] if self.leader_gap else self._completed(np.flatnonzero(is_unseen))
+        if leader.how.unmatched == 0:  # each would need a row of the leader that matches no other write
+            return Orphans(rows + without_id, interrupted)
+        return Orphans(rows, interrupted, len(without_id))
+
+    def _completed(self, rows: Ints) -> list[int]:
+        """Leave out the writes whose user was stopped or killed in its block, and may have had a step left to make."""
+        writes = self.writes
+        has_ended = (row for row in rows.tolist() if writes.refs[row] in writes.waited_until_ns)
+        return [row for row in has_ended if writes.causes.get(writes.refs[row]) != STOPPED]
+
+
+class Orphans(NamedTuple):
+    """The writes that a follower has, although its leader neither shows nor requires them."""
+
+    rows: list[int]
+    #: The numbers of further ones whose user was stopped, and that cannot be looked for in the leader.
+    interrupted: int = 0
+    without_id: int = 0

@@ -1,0 +1,91 @@
+"""What contradicts a ledger's writes, why that may prove nothing, and the verdict that follows from both."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import IntEnum, auto
+from typing import Final, NamedTuple
+
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.workloads.ledger.history import Step
+
+#: The kinds of finding, which are also keys of the evidence.
+LOST: Final = "lost"
+DUPLICATED: Final = "duplicated"
+REFUSED_PRESENT: Final = "refused_present"
+LOST_EDITS: Final = "lost_edits"
+CAME_BACK: Final = "came_back"
+WRONG_CONTENTS: Final = "wrong_contents"
+REFUSED_EDITS: Final = "refused_edits"
+STALE_READS: Final = "stale_reads"
+
+WRITE_KINDS: Final = (LOST, DUPLICATED, REFUSED_PRESENT)
+EDIT_KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
+
+
+@dataclass(slots=True, eq=False)
+class Finding:
+    """A read that contradicts a step."""
+
+    kind: str
+    #: The entry's ref and its row in `Writes`; its id and None if this test did not write it.
+    key: str
+    row: int | None
+    step: Step
+    read: Step
+    #: A field and two of its tokens, unless existence is at stake.
+    field: str = ""
+    written: str = ""
+    seen: str = ""
+
+
+class Cause(IntEnum):
+    """The causes of doubt. The first that applies gives the reason of an UNKNOWN."""
+
+    NOTHING_ACKNOWLEDGED = auto()
+    NOT_COMPARABLE = auto()
+    INJECTED_WRITE = auto()
+    INJECTED_EDIT = auto()
+    OUTSIDE_EDIT = auto()
+    MISSING_SETUP = auto()
+    LOST_WORKER = auto()
+    EARLY_READ = auto()
+    WITHOUT_ID = auto()
+    LEADER = auto()
+    UNDECIDED = auto()
+    UNPROVED_FIELD = auto()
+    UNSEEN_EDITS = auto()
+
+
+class Doubt(NamedTuple):
+    """Why the check is incomplete. Any doubt rules out VALID."""
+
+    cause: Cause
+    #: What is in doubt, and what the user can do about it.
+    text: str
+    #: Those that prove nothing because of it.
+    findings: Collection[Finding] = ()
+
+
+class Conclusion(NamedTuple):
+    verdict: str
+    #: For each kind that was looked for, the findings that are not in doubt.
+    proven: Mapping[str, Sequence[Finding]]
+    #: In the order of their causes.
+    doubts: Sequence[Doubt]
+
+    @property
+    def gap(self) -> str:
+        """Why there may be more violations than were proven, or ""."""
+        return next((doubt.text for doubt in self.doubts if doubt.cause is not Cause.NOTHING_ACKNOWLEDGED), "")
+
+    def doubt(self, cause: Cause) -> Doubt | None:
+        return next((doubt for doubt in self.doubts if doubt.cause is cause), None)
+
+
+def conclude(findings: Mapping[str, Sequence[Finding]], doubts: Iterable[Doubt]) -> Conclusion:
+    """Stale reads decide nothing here: they become an observation, which a plan may tolerate."""
+    ordered = sorted(doubts, key=lambda doubt: doubt.cause)
+    doubted = {finding for doubt in ordered for finding in doubt.findings}
+    proven = {kind: [finding for finding in found if finding not in doubted] for kind, found in findings.items()}
+    is_violated = any(found for kind, found in proven.items() if kind != STALE_READS)
+    return Conclusion(INVALID if is_violated else UNKNOWN if ordered else VALID, proven, ordered)
