@@ -141,6 +141,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.fleet.final_reading.phase": {"AUDITORS": ":READERS", "Audit": ":FinalReadPhase", "Auditor": ":FinalReader"},
     "workloads.invariants.invariant": {"InvariantAuditor": ":InvariantFinalReader"},
     "workloads.ledger.recording.attempts": _in("compat.aliases.ledger_texts", "describe had_success"),
+    "workloads.ledger.readers.read_pages": _in("compat.aliases.list_pages", "next_page_hint"),
     "workloads.ledger.readers.reading": {"LedgerAuditor": ":LedgerFinalReader"},
     "running.reads.read_back": _in(
         "compat.aliases.final_reads", "READ_WITHIN_S REPLY_WITHIN_S RETRY_AFTER_S keys_of read_everything"

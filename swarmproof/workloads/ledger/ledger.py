@@ -45,7 +45,8 @@ class Ledger:
     or None. `listen(client)` runs throughout the test and yields each ref or id that arrives, as in a notification.
     `client` is a requests session for the users' host, or for `host`; `login(client)` runs first. For a gRPC host,
     `client.channel` takes generated stubs. With TCP or WebSocket users, `client` has the methods of their client,
-    on a connection of its own after `on_connect`; `user` selects one of several classes.
+    on a connection of its own after `on_connect`; `user` selects one of several classes. `complete=True` declares that
+    the reader returns all rows, so that a short list is never taken for one page.
 
     `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
     requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses,
@@ -70,6 +71,7 @@ class Ledger:
         entry: Callable[[Any, Any], Any] | None = None,
         listen: Callable[[Any], Iterable[Any]] | None = None,
         user: type | None = None,
+        complete: bool = False,
     ) -> None:
         self.name = name
         readers = {"read": read, "lookup": lookup, "entries": entries, "entry": entry, "listen": listen}
@@ -81,7 +83,7 @@ class Ledger:
         self._reads_may_be_stale = False
         #: For a `Resource`: what proves its reader, and is told of each read.
         self.driver: Any = None
-        self.host, self.user = host, user
+        self.host, self.user, self.complete = host, user, complete
         self.follows = follows
         self._module = sys._getframe(1).f_globals
         self._writer: Writer | None = None
@@ -174,6 +176,8 @@ class Ledger:
             check_function(argument, function, "client", *(["key"] if self.read is None else []))
         if "listen" in self.readers and self.within_s is None:
             raise ValueError('listen= needs the time in which a message must arrive, such as within="3s"')
+        if not isinstance(self.complete, bool):
+            raise TypeError("complete= is True or False")
         check_function("login", self.login, "client")
         if self.host is not None and not (isinstance(self.host, str) and self.host.startswith(_SCHEMES)):
             raise ValueError(f"host= must be a URL that starts with one of {', '.join(_SCHEMES)}")

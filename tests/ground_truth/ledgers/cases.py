@@ -106,7 +106,8 @@ CASES |= {
     "no-connection": Case(VALID, ((0, UNSENT),), "closed-port"),
     "uuid-healthy": Case(VALID, writer="uuid"),
     "uuid-loses": Case(INVALID, LOSE, "uuid"),
-    "wiped": Case(INVALID, damage=WIPE),
+    # Plain Locust records no fault, so only a longer read shows that the rest is not the newest page.
+    "wiped": Case(INVALID, damage=WIPE, old_rows=10),
     "wiped-for-good": Case(INVALID, writer="before-only", damage=WIPE),
     "rolled-back": Case(INVALID, damage=ROLL_BACK),
     "never-written": Case(UNKNOWN, writer="none"),

@@ -62,7 +62,7 @@ CASES = {
     "invents": Case(UNKNOWN, ("unwritten entries",), writes="invents"),
     "alters": Case(VALID, ("altered entries",), writes="alters"),
     "shared": Case(VALID, writes="shared"),
-    "ten-with-total": Case(INVALID, writes="keeps-ten", reads="ten", reader="wrapped"),
+    "ten-declared": Case(INVALID, writes="keeps-ten", reads="ten", reader="complete"),
     "ten-in-pages": Case(INVALID, writes="keeps-ten", reader="pages"),
     "first-ten": Case(UNKNOWN, reads="ten", reader="wrapped"),
     "expired": Case(UNKNOWN, writes="expired", is_seen=False),

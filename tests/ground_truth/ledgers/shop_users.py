@@ -37,7 +37,7 @@ PACKAGES = {
 JOBS: Queue = Queue()
 
 
-def reader_of(name: str, case: Case) -> dict[str, Callable[..., Any]]:
+def reader_of(name: str, case: Case) -> dict[str, Any]:
     path = f"/{case.reads}/{name}"
 
     def pages(client: Any) -> Iterator[str]:
@@ -49,6 +49,7 @@ def reader_of(name: str, case: Case) -> dict[str, Callable[..., Any]]:
     return {
         "list": {"read": lambda client: client.get(path).json()},
         "wrapped": {"read": lambda client: client.get(path).json()["refs"]},
+        "complete": {"read": lambda client: client.get(path).json()["refs"], "complete": True},
         "pages": {"read": pages},
         "lookup": {"lookup": lambda client, key: client.get(f"{path}/{key}").json()},
     }[case.reader]

@@ -33,9 +33,8 @@ from locust.runners import WorkerRunner
 from swarmproof import FastHttpUser, Feed, Ledger
 
 os.chdir(Path(__file__).parent)
-orders = Ledger("orders", read=lambda client: Path("stored").read_text().split())
+orders = Ledger("orders", read=lambda client: Path("stored").read_text().split(), complete=True)
 pages = Feed("pages.csv")
-# A round number of entries would look like one page of them.
 numbers = iter(range(23 if "--headless" in sys.argv else 10**6))
 
 class Customer(FastHttpUser):

@@ -27,7 +27,7 @@ REFS = [write.ref for write in WRITES]
 
 
 def reader_with(url=None, **given):
-    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows", "driver")) | given
+    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows", "driver", "complete")) | given
     fields |= {"readers": {name: given[name] for name in given.keys() & {"read", "lookup"}}, "has_values": False}
     fields |= {"user": None, "acknowledged_codes": set(), "refused_codes": set()}
     return Reader(
@@ -188,7 +188,7 @@ def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
         (REFS[:37], {"next_page": "a link"}, True),
         (REFS[-37:], {"samples": [Sample(60 * SECOND, 37, REFS[23:60])]}, True),
         (REFS[:40] + REFS[60:], {}, False),
-        (REFS[-37:], {}, False),
+        (REFS[-37:], {}, True),
         (REFS[-100:], {"samples": [Sample(30 * SECOND, 10, REFS[20:30])]}, False),
         ([], {}, False),
         (REFS[:10], {"faults_ns": [9 * SECOND + 1]}, False),
@@ -198,7 +198,7 @@ def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
         (REFS[:10], {"is_whole": True}, False),
     ],
     ids=[
-        *("first", "newest", "announced", "constant size", "gap", "wiped", "wiped, round by chance", "all gone"),
+        *("first", "newest", "announced", "constant size", "gap", "newest, any size", "wiped", "all gone"),
         *("ten before a fault", "ten after a fault", "ten, unrelated fault", "ten, once longer", "ten, last page"),
     ],
 )

@@ -20,18 +20,24 @@ class Trace:
     _url: str = ""
     _body: bytes = b""
     _repeated_body: bytes = b""
+    last_bodies: tuple[bytes, bytes] = field(default=(b"", b""), init=False)
+    first_path: str = field(default="", init=False)
 
     def add(self, response: Any, *, is_streamed: bool) -> None:
         self.responses += 1
         self.last_status = response.status_code
-        self.has_turned_page = response.url != self._url and _resource(response.url) == _resource(self._url)
+        path, previous = urlsplit(response.url).path, urlsplit(self._url).path
+        self.first_path = self.first_path or path
+        # After a list, numbered paths are those of its rows.
+        is_numbered = len({re.sub(r"/\d+/?$", "/0", one) for one in (path, previous, self.first_path)}) == 1
+        self.has_turned_page = response.url != self._url and (path == previous or is_numbered)
         self._url = response.url
         if target := redirect_target(response):
             self.redirects.add(target)
         body = b"" if is_streamed else response.content
         if body == self._body:
             self._repeated_body = max(self._repeated_body, body, key=len)
-        self._body = body
+        self.last_bodies, self._body = (self._body, body), body
 
     def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> str:
         if unusual := self.redirects - usual_redirects:
@@ -56,7 +62,3 @@ def redirect_target(response: Any) -> str:
         return ""
     asked, reached = (urlsplit(one.url).path.rstrip("/") for one in (response.history[0], response))
     return "" if asked.rpartition("/")[2] in reached else reached or "/"
-
-
-def _resource(url: str) -> str:
-    return re.sub(r"/pages?/\d+", "", urlsplit(url).path)

@@ -28,6 +28,7 @@ class Write(NamedTuple):
     #: When it returned or, if it did not, began.
     at_ns: int
     values: Values | None = None
+    sent_ns: int = 0
 
     @property
     def key(self) -> str:
@@ -91,7 +92,8 @@ class WriteCollector:
                 self._edited.setdefault(name, {}).setdefault(event.value[0], event)
         elif event.what == WRITE and name in self.acknowledged:
             values = None if isinstance(event.value, str) else next(iter(event.value[3:]), None)
-            self._writes[name].append(Write(*ref_and_id(event), event.status, event.return_ns or event.call_ns, values))
+            at_ns = event.return_ns or event.call_ns
+            self._writes[name].append(Write(*ref_and_id(event), event.status, at_ns, values, event.call_ns))
             self.acknowledged[name] += event.status == OK
             if self.acknowledged[name] == self._max_acknowledged:
                 del self.acknowledged[name]

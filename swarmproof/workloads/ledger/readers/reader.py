@@ -19,6 +19,7 @@ from swarmproof.records.histories.entry_values import Values, selected
 from swarmproof.records.histories.ledgers import as_text
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
+from swarmproof.workloads.ledger.readers.list_end import end_of_list
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import (
     STALL_S,
@@ -28,7 +29,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
     describe,
     time_limit,
 )
-from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample, end_of_list
+from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
 from swarmproof.workloads.ledger.readers.read_trace import Trace
 from swarmproof.workloads.ledger.readers.read_writes import REF_PREFIX, Write, cooperatively
 
@@ -73,6 +74,8 @@ class Snapshot:
     is_whole: bool = field(default=False, compare=False)
     #: By ref or id, if the reader returns values.
     field_values: dict[str, Values] = field(default_factory=dict)
+    #: The integers beside the rows of the last response. One may be the length of the whole list.
+    numbers: Sequence[int] = field(default=(), compare=False)
 
     def has(self, write: Write) -> bool:
         return write.is_in(self.found) or self.stored.get(write.key) == write.ref
@@ -97,6 +100,8 @@ class Reader:
         #: The beginnings of the refs that were generated for this ledger and no other.
         self.prefixes: Set[str] = frozenset()
         self.samples: list[Sample] = []
+        #: The length of the longest read, even if it was abandoned.
+        self.most_rows = 0
         #: By key, the results of lookups. They outlast a failed read, so that the next one continues from there.
         self.answers: dict[str, Answer] = {}
         #: Of the latest read, and the redirects of the read that proved the reader.
@@ -153,9 +158,8 @@ class Reader:
                 elif until_found and (snapshot.found or not wanted):
                     return snapshot
             if not until_found:
-                snapshot.next_page, snapshot.is_whole = end_of_list(
-                    client.last_response, snapshot.rows, has_paged=self.trace.has_turned_page
-                )
+                end = end_of_list(client.last_response, self.trace, snapshot.rows)
+                snapshot.next_page, snapshot.is_whole, snapshot.numbers = end
         return snapshot
 
     def _advance(self, share: float) -> None:
@@ -218,6 +222,7 @@ class Reader:
         for item in cooperatively(result):
             client.active_at = time.monotonic()
             snapshot.rows += 1
+            self.most_rows = max(self.most_rows, snapshot.rows)
             value, content = _pair(item) if has_values else (item, None)
             if type(value) is not str and value is not None and (isinstance(value, bool) or not _is_scalar(value)):
                 advice = "return one column, such as [row[0] for row in rows], or use `yield from` for a page"

@@ -14,7 +14,7 @@ from swarmproof.load.fleet.recording.observers import bypass_faults
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, Reading
 from swarmproof.records.histories.operations import OK
-from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.faults import NETWORK_KINDS, read_faults
 from swarmproof.workloads.ledger.readers.expectations import Expectations, ValueSeries, writes_and_expectations
 from swarmproof.workloads.ledger.readers.lateness import Lateness
 from swarmproof.workloads.ledger.readers.proof import Proof, why_unproved
@@ -63,8 +63,10 @@ class FinalRead:
         parent: "FinalRead | None",
         faults_ns: Sequence[int],
         expected: Expectations | None = None,
+        *,
+        restarts: Sequence[tuple[int, int]] = (),
     ) -> None:
-        self._edits = expected or Expectations()
+        self._edits, self._restarts = expected or Expectations(), restarts
         reader.fields = self._edits.fields
         if reader.listener is None:  # a deletion takes back no message
             writes = self._edits.applied_to(writes)
@@ -84,7 +86,6 @@ class FinalRead:
         self._lateness = Lateness(reader.ledger)
         for sample in (one for one in reader.samples if one.pages):
             self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
-        self._most_rows = reader.baseline_rows or 0
         #: The keys that some read lacked, and how many reads in a row have had the present result.
         self._lacked: set[str] = set()
         self._agreeing = self._reads_past_deadline = 0
@@ -146,7 +147,6 @@ class FinalRead:
     def _accept(self, snapshot: Snapshot, began: float) -> None:
         parent, reader = self._parent, self.reader
         is_list = reader.ledger.read is not None
-        self._most_rows = max(self._most_rows, snapshot.rows)
         if not is_list:
             self._lacked.update(write.key for write in self._writes if not snapshot.has(write))
         if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
@@ -290,20 +290,25 @@ class FinalRead:
             return why
         if why := self._why_still_changing() or self._why_cut_off():
             return why
-        if self._first_at < self._changed_at == self._last_at:
+        if reader.ledger.complete or self._first_at < self._changed_at == self._last_at:
             return ""  # a list that still grows has reached no limit
+        least = self.snapshot.rows + self._missing
+        most = least + len(self._writes) - len(self._expected)
+        totals = (f"a total of {number}" for number in self.snapshot.numbers if least <= number <= most)
         return why_truncated(
             self._expected,
             self.snapshot.found,
             self.snapshot.rows,
             samples=self.reader.samples,
             faults_ns=self._faults_ns,
-            next_page=self.snapshot.next_page,
+            next_page=self.snapshot.next_page or next(totals, ""),
             old_rows=sum(value in reader.baseline for value in self.snapshot.first_rows),
             within_ns=int(self._within_s * 1e9),
-            most_rows=self._most_rows,
+            most_rows=reader.most_rows,
             is_whole=self.snapshot.is_whole,
             has_deletions=bool(self._edits.optional),
+            order=self.snapshot.first_rows if self.snapshot.shows_duplicates else (),
+            restarts=self._restarts,
         )
 
     def _why_still_changing(self) -> str:
@@ -377,6 +382,11 @@ class LedgerFinalReader(FinalReader):
         for listener in self._listeners:
             listener.note_faults(faults)
         faults_ns = [fault.effect_ns for fault in faults if fault.effect_ns is not None]
+        restarts = [
+            (fault.requested_ns, fault.healed_ns or fault.effect_ns)
+            for fault in faults
+            if fault.effect_ns is not None and fault.kind not in NETWORK_KINDS
+        ]
         origins = {reader.origin for reader in self._readers.values()}
         with_values = {name for name in origins if self.ledgers[name].has_values}
         writes, expected = writes_and_expectations(run, origins, with_values)
@@ -385,7 +395,9 @@ class LedgerFinalReader(FinalReader):
         for name, reader in self._readers.items():
             reader.prefixes = prefixes[reader.origin]
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
-            reads[name] = FinalRead(reader, writes[reader.origin], parent, faults_ns, expected.get(reader.origin))
+            reads[name] = FinalRead(
+                reader, writes[reader.origin], parent, faults_ns, expected.get(reader.origin), restarts=restarts
+            )
         return reads
 
     def _poll(self, reads: dict[str, FinalRead]) -> None:
