@@ -15,7 +15,6 @@ from time import monotonic_ns
 from typing import Any, ClassVar, Final, Self
 
 import gevent
-from gevent import getcurrent
 
 from swarmproof.load import options
 from swarmproof.load.calls.connector import Connector
@@ -35,7 +34,7 @@ from swarmproof.load.recording.requests import Recording
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.tracking.call_outcomes import OBSERVERS, CallObserver
+from swarmproof.records.tracking.call_log import LISTENERS, CallLog, current_log
 
 options.offer("receive_times")
 
@@ -233,7 +232,7 @@ class Client(BaseClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         *,
-        observer: CallObserver | None = None,
+        observer: CallLog | None = None,
     ) -> Any | None:
         """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
 
@@ -241,9 +240,8 @@ class Client(BaseClient):
         connects if necessary. If the server answers that it is busy, the request is retried up to five times.
         `observer` is set only by this method itself.
         """
-        if OBSERVERS and observer is None and (found := OBSERVERS.get(getcurrent())) is not None:
-            with found.stated_call():
-                return self._request(name, request, length, expect, allow_errors, observer=found)
+        if LISTENERS and observer is None and (found := current_log()) is not None:
+            return found.stating(self._request, name, request, length, expect, allow_errors, observer=found)
         pace, connection, recording = self.pace, self.connection, self.recording
         if not connection.is_ready and self._is_direct(has_reply=True):
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
@@ -321,12 +319,11 @@ class Client(BaseClient):
 
     def post(self, name: str, request: Any) -> bool:
         """Send a request that gets no reply, and record it as `name`. Returns whether it could be sent."""
-        if not OBSERVERS or (observer := OBSERVERS.get(getcurrent())) is None:
+        if not LISTENERS or (observer := current_log()) is None:
             return self._post(name, request, None)
-        with observer.stated_call():
-            return self._post(name, request, observer)
+        return bool(observer.stating(self._post, name, request, observer))
 
-    def _post(self, name: str, request: Any, observer: CallObserver | None) -> bool:
+    def _post(self, name: str, request: Any, observer: CallLog | None) -> bool:
         pace, connection, recording = self.pace, self.connection, self.recording
         if not connection.is_ready and self._is_direct(has_reply=False):
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)

@@ -15,6 +15,20 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http2.compression import Field, encode_field, encode_name, encode_value
 from swarmproof.protocols.http2.fields import CONNECTION_FIELDS
 
+#: The usual names of reading methods, unless they join two verbs as in GetOrCreate.
+_STANDARD_READ: Final = re.compile(
+    r".*/(?!\w*(?:And|Or)[A-Z])(?:Batch)?(?:Get|List|Range|Read|Search|Find|Lookup|Fetch|Describe|Watch)(?:[A-Z]\w*)?"
+)
+
+
+def is_standard_read(path: str) -> bool:
+    """Return whether a method is named like a read.
+
+    Few services set `idempotency_level`, and nothing on the wire tells a read-back that finds nothing, which proves a
+    loss, from a second step that fails. A write that is named like a read acknowledges nothing.
+    """
+    return _STANDARD_READ.fullmatch(path) is not None
+
 
 class Code(IntEnum):
     OK = 0

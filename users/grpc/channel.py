@@ -14,7 +14,9 @@ from gevent import getcurrent
 
 from swarmproof.protocols.grpc import Code, frame_message, metadata_fields, request_head
 from swarmproof.protocols.http2.compression import encode_field
+from swarmproof.records.tracking.call_log import LISTENERS
 from swarmproof.users.grpc.accounts import Accounts
+from swarmproof.users.grpc.attempts import observer_for
 from swarmproof.users.grpc.background import BackgroundRpc
 from swarmproof.users.grpc.calls import Call, RpcError, RunningCall, StreamingCall, error_of
 from swarmproof.users.grpc.failures import Cancelled
@@ -173,7 +175,7 @@ class _MultiCallable:
             rpc.waits_for_ready = wait_for_ready
         if channel._expected:
             rpc.expected = channel._expected.get(getcurrent(), rpc.expected)
-        if (observer_for := Rpc.observer_for) is not None:
+        if LISTENERS:
             rpc.observer = observer = observer_for(method)
             if observer is not None and message is not None:
                 observer.on_request(message)

@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Callable
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from gevent import Timeout
 
@@ -52,7 +52,7 @@ class Method(NamedTuple):
 
 
 class Observer(Protocol):
-    """Follows one call, for a ledger."""
+    """Follows one call."""
 
     def on_request(self, message: bytes) -> None:
         """A message is about to be sent. This is its form before compression."""
@@ -63,9 +63,6 @@ class Observer(Protocol):
 
 class Rpc(Exchange):
     """A call whose request is one message. After `run` it has a `failure` or, if the method has one, a `response`."""
-
-    #: Ledgers set this. It is called in the script's greenlet as each call begins.
-    observer_for: ClassVar[Callable[[Method], Observer | None] | None] = None
 
     __slots__ = (
         "_encoding",

@@ -8,7 +8,9 @@ from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
 from swarmproof.core.units import NS_PER_MS
+from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.call_outcomes import CallOutcome
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import StreamLife
 from swarmproof.users.http.recording import HttpRecording, epoch_s
@@ -128,6 +130,8 @@ class CaughtResponse:
 
     _manual_result: Exception | bool | None = None
     _entered = False
+    #: Set by `observe_call`.
+    wire_attempts: list[CallOutcome] | None = None
     is_streamed: bool
     #: Made only when needed: most blocks just count a success. Until then `unreported` has its arguments.
     request_report: RequestReport | None = None
@@ -152,7 +156,12 @@ class CaughtResponse:
         self._entered = True
         return self
 
+    def _failure(self) -> Exception | None:
+        return self.error or (self.request_report.exception if self.request_report else None)
+
     def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
+        if self.wire_attempts:
+            return bool(leave_observed(CaughtResponse.__exit__, self, (exc, value, traceback), self._failure))
         result = self._manual_result
         if exc is None and self.request_report is None and (result is True or (result is None and self.error is None)):
             recording, name, intended_ns, call_ns, return_ns, length, _ = self.unreported

@@ -15,7 +15,10 @@ from geventhttpclient.header import Headers
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
+from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, observe_call
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
+from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
+from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.expect import check_form
@@ -36,11 +39,14 @@ from swarmproof.users.http.refusals import refuse
 from swarmproof.users.http.reports import RequestReport
 from swarmproof.users.http.response import Response, ResponseContextManager, StreamedContextManager, StreamedResponse
 from swarmproof.users.http.session_state import SessionState
+from swarmproof.users.http.transport.attempts import ObservedRequest
 from swarmproof.users.http.transport.connecting import unfinished_ns
 from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.round_trips import Trip, may_repeat
 
 _BREAKER_OPEN: Final = "refused by the circuit breaker"
+#: The keyword with which `observe_call` enters `request` again.
+_OBSERVED: Final = "is observed"
 
 
 class Manner(NamedTuple):
@@ -122,6 +128,16 @@ class FastHttpSession(SessionState):
         status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
         for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.
         """
+        log = None
+        if LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING):
+            log = log_for(method)
+            if not others.pop(_OBSERVED, False) and (log or INTERCEPTORS):
+                given = dict(
+                    others, method=method, url=url, name=name, data=data, catch_response=catch_response, stream=stream,
+                    headers=headers, auth=auth, json=json, allow_redirects=allow_redirects, context=context,
+                    params=params, files=files, expect=expect, max_redirects=max_redirects, max_retries=max_retries,
+                )  # fmt: skip
+                return observe_call(self, given, partial(_REQUEST, self, **given, **{_OBSERVED: True}))
         if others:
             refuse(others)
         if expect is not None and type(expect) is not int:
@@ -157,7 +173,10 @@ class FastHttpSession(SessionState):
             try:
                 request_id = connection.next_id()
                 sent = encoder.write(template, body.data, self._cookies, request_id)
-                outcome = connection.exchange(request_id, sent, call)
+                if log is None:
+                    outcome = connection.exchange(request_id, sent, call)
+                else:
+                    outcome = ObservedRequest(log, template, body).exchange(connection, request_id, sent, call)
             except RequestFailure as failure:
                 was_stale = isinstance(failure, ConnectionLost) and connection.was_used
                 outcome = None if was_stale and may_repeat(connection, template) else failure

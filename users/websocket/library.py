@@ -28,7 +28,7 @@ from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.calls.json_rpc import error_object_in
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
-from swarmproof.records.tracking.call_outcomes import unobserved
+from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.users.websocket.library_calls import LibraryCalls, stated
 
 #: Messages that wait for an answer. A script that only sends never takes one.

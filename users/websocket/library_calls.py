@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple, TypeVar, cast
 from greenlet import getcurrent
 
 from swarmproof.protocols.calls.messages import ErrorReply, as_bytes
-from swarmproof.records.tracking.call_outcomes import OBSERVERS, Answer, CallObserver, CallOutcome, Delivery
+from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, CallLog, current_log
+from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery, Kind
 
 #: Of a block with more messages, the oldest stay without a reply.
 _MAX_CALLS: Final = 1_024
@@ -25,10 +26,9 @@ def stated(method: _Method) -> _Method:
 
     @functools.wraps(method)
     def stating(*arguments: Any, **named: Any) -> Any:
-        if not OBSERVERS or (observer := OBSERVERS.get(getcurrent())) is None:
+        if not LISTENERS or (observer := current_log()) is None:
             return method(*arguments, **named)
-        with observer.stated_call():
-            return method(*arguments, **named)
+        return observer.stating(method, *arguments, **named)
 
     return cast(_Method, stating)
 
@@ -37,12 +37,13 @@ class _Call(NamedTuple):
     #: None if no connection could be made.
     connection: object
     sender: Any
-    observer: CallObserver
+    observer: CallLog
     outcome: CallOutcome
 
     def state(self, delivery: Delivery) -> None:
         self.outcome.delivery, self.outcome.ended_ns = delivery, monotonic_ns()
-        self.observer.add_outcome(self.outcome)
+        if not self.outcome.is_reported:
+            self.observer.add_outcome(self.outcome)
 
 
 class LibraryCalls:
@@ -59,8 +60,10 @@ class LibraryCalls:
 
     def sent(self, connection: object, name: str, data: Any) -> None:
         """A message is about to be sent."""
-        if OBSERVERS and (call := self._begin(connection, name)):
+        if LISTENERS and (call := self._begin(connection, name)):
             call.outcome.request, call.outcome.sent_ns = as_bytes(data), monotonic_ns()
+            if call.outcome.is_reported:  # as a failed connection attempt
+                call.observer.add_part(call.outcome, call.outcome.request)
             call.state(Delivery.ONE_WAY)
 
     def answered(self, connection: object, error: ErrorReply | None) -> None:
@@ -72,7 +75,6 @@ class LibraryCalls:
         for call in waiting[:1] or (calls[-1:] if error is not None else ()):
             outcome = call.outcome
             outcome.answer, outcome.code = (Answer.REPLY, None) if error is None else (Answer.ERROR, error.code)
-            outcome.is_accepted = error is None
             call.state(Delivery.ANSWERED)
 
     def unanswered(self, connection: object, *, is_lost: bool) -> None:
@@ -86,13 +88,16 @@ class LibraryCalls:
                 self._calls.remove(call)
 
     def _begin(self, connection: object, name: str) -> _Call | None:
-        if (observer := OBSERVERS.get(getcurrent())) is None:
+        if (observer := current_log()) is None:
             return None
-        outcome = CallOutcome(self._request_type, name, 0, 0, Delivery.NOT_SENT)
+        outcome = CallOutcome(Kind.MESSAGE, self._request_type.upper(), name, name)
+        if not observer.in_block:  # only a block tells which message a reply belongs to
+            return _Call(connection, None, observer, outcome)
         for unsent in self._calls_on(None):
             if unsent.observer is observer:
                 self._calls.remove(unsent)
-                outcome, unsent.outcome.name = unsent.outcome, name
+                outcome = unsent.outcome
+                outcome.name = outcome.path = name
         self._calls.append(_Call(connection, getcurrent(), observer, outcome))
         return self._calls[-1]
 

@@ -45,7 +45,7 @@ from swarmproof.protocols.calls.messages import UNREADABLE, ErrorReply, Push, as
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
-from swarmproof.records.tracking.call_outcomes import OBSERVERS
+from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 

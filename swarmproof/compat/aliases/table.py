@@ -140,8 +140,13 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "load.fleet.final_reading.phase": {"AUDITORS": ":READERS", "Audit": ":FinalReadPhase", "Auditor": ":FinalReader"},
     "workloads.invariants.invariant": {"InvariantAuditor": ":InvariantFinalReader"},
-    "workloads.ledger.recording.attempts": _in("compat.aliases.ledger_texts", "describe had_success"),
     "workloads.ledger.readers.read_pages": _in("compat.aliases.list_pages", "next_page_hint"),
+    "workloads.ledger.recording.attempts": {
+        **_in("compat.aliases.ledger_texts", "describe had_success"),
+        **_in("records.tracking.call_outcomes", "MAX_BODY_BYTES READING"),
+        "Attempt": "compat.aliases.ledger_attempts",
+    },
+    "load.locust_adapter.attempts.subscription": _in("workloads.ledger.recording.blocks", "observe_from_test_start"),
     "workloads.ledger.readers.reading": {"LedgerAuditor": ":LedgerFinalReader"},
     "running.reads.read_back": _in(
         "compat.aliases.final_reads", "READ_WITHIN_S REPLY_WITHIN_S RETRY_AFTER_S keys_of read_everything"

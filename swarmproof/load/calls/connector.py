@@ -26,7 +26,7 @@ from swarmproof.load.recording.failures import (
     UserCodeRaised,
 )
 from swarmproof.load.recording.requests import ends_a_user
-from swarmproof.records.tracking.call_outcomes import unobserved
+from swarmproof.records.tracking.call_log import unobserved
 
 if TYPE_CHECKING:
     from swarmproof.load.client import Client

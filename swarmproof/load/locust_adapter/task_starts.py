@@ -14,7 +14,7 @@ from gevent import GreenletExit, getcurrent
 from locust.exception import StopTest, StopUser
 from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 
-from swarmproof.records.tracking.lineage import inherit
+from swarmproof.load.locust_adapter.runtime.jobs import inherit
 
 #: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
 _ROUNDING_NS: Final = 1_000_000

@@ -44,6 +44,8 @@ from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import LATE_REPLY
+from swarmproof.records.tracking.call_log import OBSERVERS
+from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery, Kind
 from swarmproof.records.tracking.stream_life import waiting_since_ns
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
@@ -85,7 +87,12 @@ class Recording:
 
         If not, the call must end in `succeeded`, `failed` or `cancelled`.
         """
-        return self.breaker is not None and self.breaker.refuses()
+        if self.breaker is None or not self.breaker.refuses():
+            return False
+        if log := OBSERVERS.get(getcurrent()):
+            method = self.request_type.upper()
+            log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)
+        return True
 
     def in_role(self, role: Role) -> "Recording":
         """Return a recording for something other than the tasks' requests. The circuit breaker does not see it."""

@@ -26,7 +26,15 @@ _MAX_SHOWN_PATH: Final = 80
 PACKED_PREFIX: Final = "[["
 
 #: The index is stored, so only append to these.
-_DELIVERIES: Final = (None, Delivery.ANSWERED, Delivery.UNANSWERED, Delivery.NOT_SENT, Delivery.ONE_WAY)
+_DELIVERIES: Final = (
+    None,
+    Delivery.ANSWERED,
+    Delivery.UNANSWERED,
+    Delivery.NOT_SENT,
+    Delivery.ONE_WAY,
+    Delivery.CUT,
+    Delivery.UNSEEN,
+)
 _ANSWERS: Final = (None, Answer.REPLY, Answer.REFUSAL, Answer.ERROR, Answer.VIOLATION)
 _WITHOUT_ANSWER: Final = {
     None: "not observed",

@@ -18,9 +18,9 @@ import requests
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
+from swarmproof.records.tracking.call_outcomes import http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response
 from swarmproof.workloads.ledger.readers.read_trace import redirect_target
-from swarmproof.workloads.ledger.recording.attempts import Attempt
 
 _DENIED: Final = (401, 403)
 _ABSENT: Final = (404, 410)
@@ -164,7 +164,7 @@ class InvariantClient(ReadClient):
 
 def _writes(request: requests.PreparedRequest) -> bool:
     body = request.body.encode() if isinstance(request.body, str) else request.body or b""
-    return not isinstance(body, bytes) or Attempt(request.method or "", request.path_url, body=body).writes
+    return not isinstance(body, bytes) or http_writes(request.method or "", body)
 
 
 def _use_of(response: requests.Response) -> _Use | None:

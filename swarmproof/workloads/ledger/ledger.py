@@ -19,8 +19,8 @@ from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, ch
 from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register
 from swarmproof.workloads.ledger.recording.attempts import Statuses
+from swarmproof.workloads.ledger.recording.blocks import observe_from_test_start
 from swarmproof.workloads.ledger.recording.edits import Edit
-from swarmproof.workloads.ledger.recording.observers import observe_from_test_start
 from swarmproof.workloads.ledger.recording.write import Write, Writer, key_text
 
 MAX_NAME_LENGTH: Final = 64

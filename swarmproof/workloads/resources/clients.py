@@ -1,29 +1,27 @@
-"""Shows the script's requests to the resources: those of Locust's and swarmproof's sessions, and any on a socket."""
+"""Shows the script's requests to the resources: the calls of HTTP sessions, and the attempts of other clients."""
 
 import contextlib
 import functools
 import json
 import re
-import socket
-import ssl
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, Protocol
 from urllib.parse import urlsplit
 
 from gevent import getcurrent
-from locust import events
 
-from swarmproof.load.locust_adapter.http_clients.session_calls import intercept, intercept_stock_sessions
+from swarmproof.load.locust_adapter.attempts.subscription import subscribe
+from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.call_log import Moment
+from swarmproof.records.tracking.call_outcomes import CallOutcome, Kind
 from swarmproof.workloads.resources.api import parsed
 from swarmproof.workloads.resources.documents import MISSING, value_at
 from swarmproof.workloads.resources.relations import RELATIONS, item_at, parents_in, references_in
 from swarmproof.workloads.resources.turns import TURNS
 
-_REQUEST_LINE: Final = re.compile(rb"(POST|PUT|PATCH|DELETE) (?:https?://[^/ ]+)?(/[^ ?#]{0,2000})")
-_OWN_CLIENT: Final = "swarmproof.users.http.session"
+_WRITING: Final = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
 
 @dataclass(slots=True)
@@ -118,34 +116,15 @@ def _note_other_object(call: Call, response: Any) -> None:
         RELATIONS.note(item, [*parents_in(call.path), *references_in(call.body())])
 
 
-def _watching(send: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(send)
-    def watched(self: Any, data: Any, *arguments: Any, **named: Any) -> Any:
-        if getcurrent() not in _COVERED and recorder.events is not None:
-            is_bytes = isinstance(data, bytes | bytearray)
-            if match := _REQUEST_LINE.match(data) if is_bytes else None:
-                for watcher in WATCHERS.values():
-                    watcher.on_socket(match[1].decode(), match[2].decode("latin-1"))
-        return send(self, data, *arguments, **named)
-
-    return watched
-
-
-@functools.cache
-def _watch_own_client() -> None:
-    intercept(sys.modules[_OWN_CLIENT].FastHttpSession, _on_call)
-
-
-def _on_test_start(**_: Any) -> None:
-    if _OWN_CLIENT in sys.modules:  # importing it would add command-line options
-        _watch_own_client()
+def _on_attempt(attempt: CallOutcome) -> None:
+    is_writing = attempt.kind is Kind.HTTP and attempt.request_type in _WRITING
+    if is_writing and getcurrent() not in _COVERED and recorder.events is not None:
+        for watcher in WATCHERS.values():
+            watcher.on_socket(attempt.request_type, attempt.path)
 
 
 @functools.cache
 def watch_clients() -> None:
     """From now on, in this process."""
-    intercept_stock_sessions(_on_call)
-    events.test_start.add_listener(_on_test_start)
-    for owner in (socket.socket, ssl.SSLSocket):
-        for name in ("send", "sendall"):
-            setattr(owner, name, _watching(getattr(owner, name)))
+    INTERCEPTORS.append(_on_call)
+    subscribe(_on_attempt, Moment.BEGUN)

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from tests.workloads.ledger import write_cases
-from tests.workloads.ledger.write_cases import ALL, CASES
+from tests.workloads.ledger.write_cases import ALL, CASES, LOCUST
 from tests.workloads.test_ledger_checker import Shop
 
 
@@ -33,6 +33,17 @@ def test_outcome(results, name):
 def test_hidden_resends_are_counted(results, kind):
     result = results[f"resent {kind}"]
     assert result["writes"][0]["attempts"] == result["received"]["PUT"] == 2
+
+
+@pytest.mark.parametrize("kind", ALL)
+def test_a_subscriber_hears_each_writing_attempt_once(results, kind):
+    name = "one name" if kind in LOCUST else ""
+    assert results["outside"][kind] == [
+        ["/orders?key=7", "one", "ANSWERED", 303, "/page", name],
+        ["/closed", "", "NOT_SENT", None, "", name],
+        *([["/orders", "two", "ANSWERED", 200, "", name, "REJECTED"]] if kind in LOCUST else []),
+        ["insert", "", "ANSWERED", None, "", "insert"],
+    ]
 
 
 def test_urllib3_retries_are_counted(results):
@@ -74,6 +85,7 @@ def test_no_greenlet_is_kept_after_its_block(results):
         ("checkout", ["partial"]),
         ("stopped", ["stopped"]),
         ("audit", []),
+        ("redirect_elsewhere", ["confirmed"]),
         ("login", []),
         ("failed_update", ["confirmed"]),
         ("failover", ["confirmed"]),

@@ -137,6 +137,9 @@ sequence("redirect", "info", f"{ORDER} 303 200")
 sequence("listed_redirect", "ok", f"{ORDER} 303 500", acknowledged=[303])
 sequence("redirect_to_login", "info", f"{ORDER} 307 200")
 sequence("redirect_to_slash", "ok", f"{ORDER} 308 201", LOCUST)
+sequence("redirect_that_creates", "ok", f"{ORDER} 307 201", LOCUST)
+sequence("redirect_with_prefix", "ok", "POST /old/orders {ref} 308 200", LOCUST)
+sequence("redirect_elsewhere", "info", "POST /login/new {ref} 308 200", LOCUST)
 RESEND = "GET / - 200; PUT /orders {ref}"
 sequence("resent", "ok", f"{RESEND} close 201", ("fast", "own"))
 sequence("resent_and_refused", "info", f"{RESEND} close 409", ("fast", "own"), refused=[409])
@@ -187,6 +190,13 @@ def rest(shop, orders):
         shop.server.script.append(200)
         with orders.write() as ref, shop.user.rest("POST", "/orders", json={"ref": ref}) as response:
             assert response.js == expected
+
+
+@case("ok", LOCUST)
+def redirect_that_gives_an_id(shop, orders):
+    with orders.write() as ref:
+        shop.send(ref, 307, 200)
+        ref.assign(7)
 
 
 @case("info", ["own"])
@@ -299,6 +309,32 @@ def overridden(shop, orders):
             getattr(ref, method)()
 
 
+def outside_blocks(shop):
+    """Return what a subscriber hears of requests that no block covers."""
+    from swarmproof.load.locust_adapter.attempts.subscription import subscribe
+    from swarmproof.records.tracking.call_log import LISTENERS, Moment, unobserved
+
+    heard = []
+    subscribe(heard.append)
+    shop.send("", 200, method="GET")
+    shop.send("one", 303, 200, to="/orders?key=7")
+    with unobserved():
+        shop.send("hidden", 200)
+    shop.send("", to=f"http://{shop.closed}/closed")
+    if shop.kind in LOCUST:
+        with shop.send("two", 200, catch_response=True) as response:
+            response.failure("no")
+    with locust.events.request.measure("SQL", "insert"):
+        pass
+    LISTENERS[Moment.ENDED].pop()
+    assert not any(call.in_block or call.ended_ns < call.sent_ns for call in heard)
+    return [
+        [call.path + call.query, call.request.decode(), call.delivery.name, call.code, call.destination, call.name]
+        + ([call.decision.name] if call.decision else [])
+        for call in heard
+    ]
+
+
 def misuse():
     from swarmproof import Ledger
 
@@ -344,6 +380,7 @@ def main(directory):
             function(shop, Ledger(f"{name} {kind}", read=list, **arguments))
             shop.server.socket.close()
             results[f"{name} {kind}"] = {"received": shop.server.received, "writes": [], "causes": []}
+    results["outside"] = {kind: outside_blocks(Shop(kind, environment)) for kind in ALL}
     recorder.stop()
     for event in sorted(read_events(RunDirectory(directory)), key=lambda event: event.call_ns):
         if event.what == "write":

@@ -11,11 +11,13 @@ from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import DROPPED
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
+from swarmproof.records.tracking.call_log import LISTENERS, log_for
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Encoder, Template, header_text
 from swarmproof.users.http.messages.reader import Answer, HttpCall
 from swarmproof.users.http.messages.urls import follow
+from swarmproof.users.http.transport.attempts import ObservedRequest
 from swarmproof.users.http.transport.connection import HttpConnection, NotTaken
 from swarmproof.users.http.transport.pool import Connections, Pool
 
@@ -159,7 +161,11 @@ class RoundTrips:
         connections = self.pool.to(template.address)
         is_head = template.method == "HEAD"
         trip.first_byte_ns = 0  # that of a redirect does not count
+        log = log_for(template.method) if LISTENERS else None
+        observed = None
         while True:
+            if log is not None and (observed is None or observed.has_ended):
+                observed = ObservedRequest(log, template, body)
             connection = connections.take()
             if trip.streams or is_head:
                 call: Call = HttpCall(is_head, trip.streams)
@@ -175,7 +181,10 @@ class RoundTrips:
                 was_used = connection.was_used
                 request_id = connection.next_id()
                 data = self._encoder.write(template, body.data, self._cookies, request_id)
-                answer = connection.exchange(request_id, data, call)
+                if observed is None:
+                    answer = connection.exchange(request_id, data, call)
+                else:
+                    answer = observed.exchange(connection, request_id, data, call)
                 assert answer is not None
                 if answer.stream is not None:
                     gives_back = not self._hold(connections, connection, answer)
@@ -186,11 +195,11 @@ class RoundTrips:
                 if not (was_used and may_repeat(connection, template)):
                     raise
                 trip.resend_after_close(connection)
-            except RequestFailure:
-                raise
-            except BaseException:
+            except BaseException as error:
+                if observed is not None:
+                    observed.fail(error)
                 # Its user is stopped, or has a timeout of its own. Others may have asked behind it (`--depth`).
-                if connection.in_flight < 2:
+                if not isinstance(error, RequestFailure) and connection.in_flight < 2:
                     connection.drop()
                 raise
             finally:

@@ -29,11 +29,14 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     observe_unfinished_body,
     was_closed_while_idle,
 )
+from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
+from swarmproof.load.locust_adapter.patches import wrap
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.call_log import LISTENERS
 from swarmproof.records.tracking.stream_life import leave_all, never_began
 
 #: A response time that the histograms would store as 0 means, like None, that the event was not timed.
@@ -69,6 +72,8 @@ _READING_BODY = (vars(Response)["content"].fget.__code__, fasthttp.FastResponse.
 _in_flight: dict[Any, _Request] = {}
 #: By greenlet, why the attempts of FastHttpUser's current request failed; "" for a connection closed while idle.
 _failed_attempts: dict[Any, list[str]] = {}
+#: A master records no requests, but may observe attempts.
+_is_tracking = False
 
 
 def mark_reported() -> None:
@@ -104,8 +109,12 @@ def _cancel(greenlet: Any) -> None:
 
 
 def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(request)
+    observed = observing(request)
+
     def tracked(self: Any, method: Any, url: Any, *arguments: Any, **named: Any) -> Any:
+        send = observed if LISTENERS else request
+        if not _is_tracking:
+            return send(self, method, url, *arguments, **named)
         greenlet = getcurrent()
         name = (arguments[0] if arguments else named.get("name")) or getattr(self, "request_name", None)
         sent = _in_flight[greenlet] = _Request(self, method, url, name, named.get("params"), time.monotonic_ns())
@@ -113,7 +122,7 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
         is_streamed = named.get("stream", vars(self).get("stream"))  # requests has a default in the session
         due_ns = sent.call_ns - lateness_ns() if is_streamed else 0
         try:
-            response = request(self, method, url, *arguments, **named)
+            response = send(self, method, url, *arguments, **named)
             if is_streamed and response.status_code:
                 StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
             if is_streamed and not 0 < (response.status_code or 0) < 400:
@@ -151,7 +160,6 @@ def _has_timed_out(response: Any) -> bool:
 def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
     """geventhttpclient gives up a socket while it handles the error, and then tries another one."""
 
-    @functools.wraps(release)
     def tracked(self: Any, sock: Any) -> Any:
         error, request = sys.exception(), _in_flight.get(getcurrent())
         if request is not None and isinstance(error, HTTPConnectionClosed) and not hasattr(error, "is_noted"):
@@ -167,7 +175,6 @@ def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
 def _tracking_error(handle: Callable[..., Any]) -> Callable[..., Any]:
     """FastHttpUser's agent returns the errors that `max_retries` applies to, and raises the others."""
 
-    @functools.wraps(handle)
     def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
         error = handle(self, *arguments, **named)
         if getcurrent() in _in_flight:
@@ -180,7 +187,6 @@ def _tracking_error(handle: Callable[..., Any]) -> Callable[..., Any]:
 def _tracking_retry(increment: Callable[..., Any]) -> Callable[..., Any]:
     """urllib3 calls this before each further attempt. It raises if there is to be none."""
 
-    @functools.wraps(increment)
     def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
         retry = increment(self, *arguments, **named)
         if (request := _in_flight.get(getcurrent())) and retry.history and not retry.history[-1].redirect_location:
@@ -192,8 +198,11 @@ def _tracking_retry(increment: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(leave)
     def tracked(self: Any, kind: Any, error: Any, trace: Any) -> Any:
+        if "wire_attempts" in vars(self):
+            return leave_observed(tracked, self, (kind, error, trace), lambda: self.request_meta.get("exception"))
+        if not _is_tracking:
+            return leave(self, kind, error, trace)
         if streamed := vars(self).get("_streamed"):
             streamed.before_exit(self, error)
         is_handled = leave(self, kind, error, trace)
@@ -254,12 +263,20 @@ def record_request(
 
 
 @functools.cache
+def wrap_sessions() -> None:
+    """Wrap the requests and with-blocks of Locust's sessions, for this module and for `session_calls`."""
+    for session in (clients.HttpSession, fasthttp.FastHttpSession):
+        wrap(session, "request", _tracking_request)
+    for response in (clients.ResponseContextManager, fasthttp.ResponseContextManager):
+        wrap(response, "__exit__", _tracking_exit)
+
+
+@functools.cache
 def _wrap_clients() -> None:
+    global _is_tracking
+    _is_tracking = True
+    wrap_sessions()
     owner: Any
-    for owner in (clients.HttpSession, fasthttp.FastHttpSession):
-        owner.request = _tracking_request(owner.request)
-    for owner in (clients.ResponseContextManager, fasthttp.ResponseContextManager):
-        owner.__exit__ = _tracking_exit(owner.__exit__)
     for owner in (Response, fasthttp.FastResponse):
         owner.iter_events = iter_events
     for owner, name, tracking in (
@@ -267,7 +284,7 @@ def _wrap_clients() -> None:
         (fasthttp.LocustUserAgent, "_handle_error", _tracking_error),
         (Retry, "increment", _tracking_retry),
     ):
-        setattr(owner, name, tracking(getattr(owner, name)))
+        wrap(owner, name, tracking)
 
 
 def track_stock_clients(environment: Any) -> None:

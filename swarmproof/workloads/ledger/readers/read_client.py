@@ -156,7 +156,7 @@ class ReadClient(requests.Session):
 
     def _own_channel(self) -> Any:
         if self.cached_grpc_channel is None:
-            from swarmproof.workloads.ledger.recording.grpc import read_channel
+            from swarmproof.workloads.ledger.readers.grpc import read_channel
 
             self.cached_grpc_channel = read_channel(self, self._environment, self._host)
         return self.cached_grpc_channel

@@ -9,8 +9,8 @@ from weakref import WeakKeyDictionary
 from gevent import getcurrent
 from locust import events
 
-from swarmproof.workloads.ledger.recording.attempts import READING
-from swarmproof.workloads.ledger.recording.blocks import SCOPES
+from swarmproof.records.tracking.call_log import OBSERVERS
+from swarmproof.records.tracking.call_outcomes import READING
 
 _MAX_REMEMBERED: Final = 100
 #: Some clients round their response times.
@@ -58,7 +58,7 @@ def read_began(ledger: str, key: str) -> tuple[int, str]:
 def _on_request(request_type: Any = "", name: Any = "", response_time: Any = None, **details: Any) -> None:
     """A user that reads with GET does not read with its other requests. A pushed message has no response time."""
     is_reading = str(request_type).upper() in READING
-    if not response_time or (getcurrent() in SCOPES and not is_reading):
+    if not response_time or (getcurrent() in OBSERVERS and not is_reading):
         return
     done = _OF_GREENLET.setdefault(getcurrent(), _Requests())
     if is_reading or not done.has_read:

@@ -2,149 +2,114 @@
 
 import re
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
-from urllib.parse import unquote, urljoin, urlsplit
+from urllib.parse import unquote
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery
-from swarmproof.workloads.ledger.recording import graphql
+from swarmproof.records.tracking.call_outcomes import GRPC, REPEATING, Answer, CallOutcome, Decision, Delivery, Kind
 
-READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
-#: The method of a gRPC call.
-GRPC: Final = "GRPC"
-#: The last part of a gRPC method's path says whether it reads, unless it joins two verbs as in GetOrCreate.
-_GRPC_READING: Final = re.compile(
-    r".*/(?!\w*(?:And|Or)[A-Z])(?:Batch)?(?:Get|List|Range|Read|Search|Find|Lookup|Fetch|Describe|Watch)(?:[A-Z]\w*)?"
-)
-#: These statuses ask for the same request at another address (RFC 9110, 15.4.8 and 15.4.9).
-REPEATING: Final = (307, 308)
-LOGIN: Final = re.compile(r"log[-_]?[io]n|sign[-_]?in|\b(?:sso|o?auth2?|authorize|sessions?|token)\b", re.IGNORECASE)
 #: What may differ between the attempts of one operation: times, counters and random ids.
 _VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)")
-#: So much of a body is kept until its block ends.
-MAX_BODY_BYTES: Final = 1 << 14
+_FAILING: Final = (Decision.REJECTED, Decision.FAILED)
 
 
 @dataclass(slots=True, eq=False)
-class Attempt:
-    """One HTTP request or gRPC call, or one `request` event of another client. Unanswered until stated otherwise."""
+class BlockAttempt:
+    """An attempt in its blocks. A chain of 307 and 308 is one, with the path of its first hop and its last result."""
 
-    method: str
-    path: str
+    call: CallOutcome
     #: The number of blocks around it.
     depth: int = 1
     #: The refs of those blocks that occur in it.
     refs: set[str] = field(default_factory=set)
-    status: int | None = None
-    #: Certainly no byte was sent.
-    unsent: bool = False
-    #: The script or the client reported a failure, whatever the status.
-    failed: bool = False
-    is_http: bool = True
-    #: A `request` event has been matched with it.
-    reported: bool = False
-    #: The socket address of the server, if it is known.
-    peer: tuple[str, int] | None = None
+    #: A 307 or 308 has led to another page, whose 200 may be that of a login form.
+    is_diverted: bool = False
+    first: CallOutcome = field(init=False)
+    method: str = field(init=False)
 
-    #: As its client has stated it, if it does.
-    stated: CallOutcome | None = None
+    def __post_init__(self) -> None:
+        self.first, self.method = self.call, self.call.request_type
+        while self.first.previous_hop:
+            self.first = self.first.previous_hop
 
-    #: These tell operations on one path apart. They may hold credentials, and are never recorded.
-    query: str = field(default="", repr=False)
-    body: bytes = field(default=b"", repr=False)
-    location: str = field(default="", repr=False)
-    #: The attempt whose 307 or 308 led to this one.
-    previous_hop: "Attempt | None" = None
-    #: It stands for whatever the client named by `path` has done.
-    is_unobserved: bool = False
-    #: The script called `failure()` on its response.
-    is_rejected: bool = False
-    #: A gRPC call that is still running, or that the script has left before its status.
-    is_open: bool = False
-    #: The body of a response that our client reads as it arrives.
-    stream: Any = field(default=None, repr=False)
+    @property
+    def path(self) -> str:
+        return self.first.path
 
-    def note_cut(self) -> None:
-        """The response broke off. A streaming server sends its status before it does the work, but 201 means done."""
-        self.failed |= self.is_2xx and self.status != 201
+    @property
+    def status(self) -> int | None:
+        """The status of HTTP, or `GRPC_OK` plus that of gRPC."""
+        call = self.call
+        if call.code is None or call.kind is Kind.MESSAGE:
+            return None
+        return int(call.code) + (GRPC_OK if call.kind is Kind.GRPC else 0)
 
     @property
     def code(self) -> str | None:
         """The code of a TCP or WebSocket server's error."""
-        return None if self.stated is None or self.stated.code is None else str(self.stated.code)
+        return str(self.call.code) if self.call.kind is Kind.MESSAGE and self.call.code is not None else None
+
+    @property
+    def unsent(self) -> bool:
+        return self.call.delivery is Delivery.NOT_SENT
+
+    @property
+    def is_unobserved(self) -> bool:
+        return self.call.kind is Kind.UNSEEN
+
+    @property
+    def failed(self) -> bool:
+        """Whether it acknowledges nothing, whatever its status."""
+        call = self.call
+        if call.decision in _FAILING or self.is_diverted:
+            return True
+        if call.answer is Answer.REPLY:  # a streaming server sends its status before the work, but 201 means done
+            return call.code != 201 and call.is_cut
+        return call.kind is Kind.MESSAGE or self.is_2xx
 
     @property
     def writes(self) -> bool:
-        if self.stated is not None:
-            return not self.stated.only_reads and (self.stated.delivery is not Delivery.ONE_WAY or bool(self.refs))
-        if self.method == GRPC:
-            return not _GRPC_READING.fullmatch(self.path)
-        is_query = 0 < len(self.body) < MAX_BODY_BYTES and graphql.only_reads(self.path, self.body)
-        return self.method not in READING and not is_query
+        return self.call.writes and (bool(self.refs) or self.call.delivery is not Delivery.ONE_WAY)
 
     @property
     def _operation(self) -> bytes:
-        return _VARYING.sub(b"", self.query.encode(errors="replace") + b" " + self.body)
-
-    @property
-    def _destination(self) -> str:
-        """The path that a redirect leads to, as it may be recorded."""
-        try:
-            path = urlsplit(urljoin(self.path, self.location.strip())).path if self.location else ""
-        except ValueError:
-            return ""
-        return _storable(re.split(r"[;,\s]", path)[0])
-
-    def is_continued_by(self, method: str, path: str) -> bool:
-        """Return whether a request repeats this one, as its response demanded."""
-        if self.status not in REPEATING or not self.location or method != self.method:
-            return False
-        try:
-            target = urlsplit(urljoin(self.path, self.location.strip())).path
-        except ValueError:
-            return False
-        return unquote(target, "latin-1").rstrip("/") == unquote(path, "latin-1").rstrip("/")
+        return _VARYING.sub(b"", self.first.query.encode(errors="replace") + b" " + self.call.request)
 
     @property
     def is_2xx(self) -> bool:
-        return self.status is not None and (200 <= self.status < 300 or self.status == GRPC_OK)
+        return (status := self.status) is not None and (200 <= status < 300 or status == GRPC_OK)
 
     @property
     def has_result(self) -> bool:
         """Whether the server reported success, whatever the script made of it."""
-        return self.is_2xx or (self.stated is not None and self.stated.answer is Answer.REPLY)
+        return self.call.answer is Answer.REPLY and self.call.kind is not Kind.EVENT
 
     @property
     def is_redirect(self) -> bool:
-        return self.status is not None and 300 <= self.status < 400
-
-    def result(self) -> str:
-        return self.stored().result()
+        return self.call.answer is Answer.REDIRECT
 
     def stored(self) -> StoredAttempt:
         """Return the part that is recorded, without secrets."""
-        answer = None if self.is_http else Answer.REPLY
-        if self.is_unobserved or self.unsent:
-            delivery, answer = None if self.is_unobserved else Delivery.NOT_SENT, None
-        elif self.stated is not None:
-            delivery, answer = self.stated.delivery, self.stated.answer
-        else:
-            delivery = Delivery.UNANSWERED if self.is_http and self.status is None else Delivery.ANSWERED
-        hop = self.previous_hop
+        call, status, code = self.call, self.status, self.code
+        hops: list[Any] = []
+        hop = call.previous_hop
+        while hop:
+            hops, hop = [hop.code, *hops], hop.previous_hop
+        location = call.destination if self.is_redirect and status not in REPEATING else ""
         return StoredAttempt(
             self.method,
             _storable(self.path),
-            delivery,
-            self.status,
-            answer,
-            self.code and _storable(self.code),
+            None if self.is_unobserved else call.delivery,
+            status,
+            call.answer if status is None else None,
+            code and _storable(code),
             self.failed,
-            self.is_rejected,
-            self._destination if self.is_redirect and self.status not in REPEATING else "",
-            (*hop.stored().hops, hop.status or 0) if hop else (),
+            call.decision is Decision.REJECTED,
+            location and _storable(re.split(r"[;,\s]", location)[0]),
+            tuple(hops),
         )
 
 
@@ -162,42 +127,46 @@ class Statuses(NamedTuple):
     acknowledged_codes: Collection[str] = ()
     refused_codes: Collection[str] = ()
 
-    def acknowledges(self, attempt: Attempt) -> bool:
-        if attempt.code in self.acknowledged_codes:
+    def acknowledges(self, attempt: BlockAttempt) -> bool:
+        if self.acknowledged_codes and attempt.code in self.acknowledged_codes:
             return True
-        if attempt.failed or self.refuses(attempt):
+        if attempt.failed or (status := attempt.status) in self.refused:
             return False
-        if not attempt.is_http or attempt.status in self.acknowledged:
+        if status in self.acknowledged:
             return True
-        return attempt.is_2xx and (attempt.status != 202 or self.is_asynchronous)
+        return attempt.call.answer is Answer.REPLY and (status != 202 or self.is_asynchronous)
 
-    def refuses(self, attempt: Attempt) -> bool:
+    def refuses(self, attempt: BlockAttempt) -> bool:
         return attempt.unsent or self.is_refusal(attempt)
 
-    def is_refusal(self, attempt: Attempt) -> bool:
+    def is_refusal(self, attempt: BlockAttempt) -> bool:
         """Whether the server's answer means that it has done nothing."""
-        if attempt.stated is None or attempt.code in self.acknowledged_codes:
+        if attempt.call.kind is not Kind.MESSAGE or attempt.code in self.acknowledged_codes:
             return attempt.status in self.refused
-        return attempt.stated.answer is Answer.REFUSAL or attempt.code in self.refused_codes
+        return attempt.call.answer is Answer.REFUSAL or attempt.code in self.refused_codes
 
 
-def join_hops(attempts: Sequence[Attempt]) -> list[Attempt]:
-    """Make each chain of 307 and 308 one attempt, with the path of its first hop and the result of its last."""
-    continued = {one.previous_hop for one in attempts}
-    joined = []
-    for last in (one for one in attempts if one not in continued):
-        first = last
-        while first.previous_hop:
-            first = first.previous_hop
-        if first is last:
-            joined.append(last)
-        else:  # some frameworks send a 307 to their login page, whose 200 stores nothing
-            failed = last.failed or bool(LOGIN.search(last.path) and not LOGIN.search(first.path))
-            joined.append(replace(last, path=first.path, query=first.query, refs=first.refs | last.refs, failed=failed))
-    return joined
+def join_hops(attempts: list[BlockAttempt], *, has_id: bool = False) -> list[BlockAttempt]:
+    """Keep the last attempt of each chain of 307 and 308. `has_id`: the script has found an id in a response.
+
+    Some frameworks send a 307 to their login page, whose 200 stores nothing. A resource that has moved keeps the end of
+    its path, or shows by another status or an id that it was written.
+    """
+    chains: dict[CallOutcome, BlockAttempt] = {}
+    for attempt in attempts:
+        if earlier := chains.pop(attempt.first, None):
+            attempt.refs |= earlier.refs
+            is_elsewhere = _last_segment(attempt.call.path) != _last_segment(attempt.path)
+            attempt.is_diverted = is_elsewhere and attempt.status == 200 and not has_id
+        chains[attempt.first] = attempt
+    return list(chains.values())
 
 
-def writing_attempts(attempts: Sequence[Attempt], ref: str) -> list[Attempt]:
+def _last_segment(path: str) -> str:
+    return unquote(path).rstrip("/").rpartition("/")[2].lower()
+
+
+def writing_attempts(attempts: Sequence[BlockAttempt], ref: str) -> list[BlockAttempt]:
     """Leaves out reads, the requests for other refs, and what precedes the first use of `ref`, such as a login.
 
     An earlier gRPC call stays: it may be the write, and the call with the ref a read that is not named like one.
@@ -207,7 +176,7 @@ def writing_attempts(attempts: Sequence[Attempt], ref: str) -> list[Attempt]:
     return [one for one in writing[:first] if one.method == GRPC] + writing[first:]
 
 
-def outcome(writing: Sequence[Attempt], statuses: Statuses) -> str:
+def outcome(writing: Sequence[BlockAttempt], statuses: Statuses) -> str:
     """Requests to one path are retries, of which one must succeed. Each path is a step, and all steps must succeed.
 
     Which step stores the write is unknown: it is the second of cart and checkout, but the first of order and audit log.
@@ -224,7 +193,7 @@ def outcome(writing: Sequence[Attempt], statuses: Statuses) -> str:
     return OK if all(steps.values()) else INFO
 
 
-def is_ambiguous(writing: Sequence[Attempt], statuses: Statuses) -> bool:
+def is_ambiguous(writing: Sequence[BlockAttempt], statuses: Statuses) -> bool:
     """Return whether a step failed in one form and succeeded in another, so that its requests may be no retries."""
     if all(map(statuses.acknowledges, writing)):
         return False
@@ -237,7 +206,7 @@ def is_ambiguous(writing: Sequence[Attempt], statuses: Statuses) -> bool:
     return False
 
 
-def times_sent(writing: Sequence[Attempt]) -> int:
+def times_sent(writing: Sequence[BlockAttempt]) -> int:
     """The attempts of the step that had the most."""
     counts: dict[tuple[str, str], int] = {}
     for attempt in writing:

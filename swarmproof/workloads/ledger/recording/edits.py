@@ -6,7 +6,7 @@ from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import UNOBSERVED_EDIT, LedgerLog
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.recording.attempts import Attempt
+from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 from swarmproof.workloads.ledger.recording.blocks import OTHER_THREAD
 from swarmproof.workloads.ledger.recording.write import Write, Writer
 
@@ -37,7 +37,7 @@ class Edit(Write):
         log: LedgerLog,
         status: str,
         trace: BlockTrace,
-        writing: Sequence[Attempt],
+        writing: Sequence[BlockAttempt],
         raised: type[BaseException] | None,
     ) -> None:
         assert self._number is not None

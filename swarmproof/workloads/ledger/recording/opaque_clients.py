@@ -130,7 +130,7 @@ def _note_process(command: Any) -> None:
     if program not in _DATABASE_SHELLS:
         text = " ".join(words)
         is_related = "://" in text or any(block.ref in text for block in scope.blocks)
-        scope.note_unobserved(f"the process {program}".strip(), is_related=is_related)
+        scope.note_unobserved(f"the process {program}".strip(), is_related=is_related, is_process=True)
 
 
 def _on_audit(event: str, arguments: tuple[Any, ...]) -> None:

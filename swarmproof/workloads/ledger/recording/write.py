@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
+from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
 from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import (
@@ -28,12 +29,10 @@ from swarmproof.records.histories.ledgers import (
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.traffic import address_of
-from swarmproof.records.tracking.call_outcomes import Delivery
+from swarmproof.records.tracking.call_outcomes import GRPC, REPEATING, CallOutcome, Decision, Delivery, Kind
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
-    GRPC,
-    REPEATING,
-    Attempt,
+    BlockAttempt,
     Statuses,
     is_ambiguous,
     join_hops,
@@ -48,14 +47,12 @@ from swarmproof.workloads.ledger.recording.blocks import (
     Block,
     follow_spawned_work,
 )
-from swarmproof.workloads.ledger.recording.observers import observe_imported_clients
 from swarmproof.workloads.ledger.recording.opaque_clients import (
     CALLS,
     imported_packages,
     note_use,
     notice_opaque_clients,
 )
-from swarmproof.workloads.ledger.recording.wire import observe_sockets
 
 logger = logging.getLogger(__name__)
 
@@ -108,7 +105,6 @@ class Writer:
         self._has_edits = False
         self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
         follow_spawned_work()
-        observe_sockets()
         notice_opaque_clients()
         if log := self.log:
             log.declare(within_s=within_s, refused=statuses.refused)
@@ -184,7 +180,7 @@ class Write:
         self._id: str | None = None
         self._override: str | None = None
         self._block: Block | None = None
-        self._has_only_read = False
+        self._has_only_read = self._has_answered_id = False
         self._number: int | None = None
 
     def __str__(self) -> str:
@@ -201,7 +197,7 @@ class Write:
         log: LedgerLog,
         status: str,
         trace: BlockTrace,
-        writing: Sequence[Attempt],
+        writing: Sequence[BlockAttempt],
         raised: type[BaseException] | None,
     ) -> None:
         assert self._number is not None
@@ -240,10 +236,7 @@ class Write:
         CALLS.discard(block)
         self._note_unobserved(block, kind)
         block.close()
-        for attempt in block.attempts:
-            if attempt.stream is not None and attempt.stream.failure is not None:
-                attempt.note_cut()
-        block.attempts = join_hops(block.attempts)
+        block.attempts = join_hops(block.attempts, has_id=self._has_answered_id)
         writing = self._writing(block)
         self._has_only_read = (
             bool(block.attempts) and not writing and all(map(self._statuses.acknowledges, block.attempts))
@@ -256,7 +249,7 @@ class Write:
             block.on_late_request = self._retract
             block.watch()
         if log := self._writer.log:
-            if status == OK and any(attempt.stated and attempt.stated.lacks_setup for attempt in writing):
+            if status == OK and any(attempt.call.lacks_setup for attempt in writing):
                 log.note_missing_setup(self._ref)
             self._log_end(log, status, self._trace(block, writing, status, kind), writing, kind)
             if status == OK:
@@ -267,7 +260,7 @@ class Write:
     def assign(self, server_id: object) -> None:
         text = self._writer.key_text("an id", server_id)
         if self._block and self._id is None:
-            self._id = text
+            self._id, self._has_answered_id = text, bool(self._block.attempts)
         elif text != self._id and (log := self._writer.log):
             log.assign(self._ref, text)
 
@@ -278,7 +271,7 @@ class Write:
         self.usual.overrides = True
 
     def _trace(
-        self, block: Block, writing: list[Attempt], status: str, raised: type[BaseException] | None
+        self, block: Block, writing: list[BlockAttempt], status: str, raised: type[BaseException] | None
     ) -> BlockTrace:
         attempts = writing or block.attempts
         stored = [attempt.stored() for attempt in attempts[-MAX_ATTEMPTS:]]
@@ -309,28 +302,30 @@ class Write:
         if log := self._writer.log:
             log._retract(self._ref)
 
-    def _note_servers(self, writing: list[Attempt]) -> None:
+    def _note_servers(self, writing: list[BlockAttempt]) -> None:
         """Where the write was acknowledged, if that is known for every step that may have stored it."""
         steps = [one for one in writing if self._statuses.acknowledges(one)]
-        if steps and all(one.peer for one in steps):
-            servers = {address_of(*one.peer) for one in steps if one.peer}
-            was_redirected = any(one.is_redirect or one.previous_hop for one in writing)
+        if steps and all(one.call.peer for one in steps):
+            servers = {address_of(*one.call.peer) for one in steps if one.call.peer}
+            was_redirected = any(one.is_redirect or one.call.previous_hop for one in writing)
             recorder.evidence.count_acknowledgement(servers, was_redirected=was_redirected)
 
-    def _writing(self, block: Block) -> list[Attempt]:
+    def _writing(self, block: Block) -> list[BlockAttempt]:
         """A write that was acknowledged on its own does not depend on the writes nested in its block."""
         writing = writing_attempts(block.attempts, self._ref)
         for one in () if writing else block.attempts:
             if one.method == GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
-                return [Attempt("", one.path, one.depth, {self._ref}, is_open=True)]
+                return [
+                    BlockAttempt(CallOutcome(Kind.GRPC, "", one.path, delivery=Delivery.UNSEEN), one.depth, {self._ref})
+                ]
         own = [one for one in writing if one.depth <= block.depth]
         if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
             return own
         return writing
 
-    def _cause(self, writing: list[Attempt], raised: type[BaseException] | None) -> str:
+    def _cause(self, writing: list[BlockAttempt], raised: type[BaseException] | None) -> str:
         is_stopped, statuses = raised is GreenletExit, self._statuses
-        if raised is None and any(one.is_unobserved or one.is_open for one in writing):
+        if raised is None and any(one.call.delivery in (Delivery.UNSEEN, Delivery.ONE_WAY) for one in writing):
             return UNOBSERVED
         if raised is None and self._has_only_read:
             return ONLY_READS
@@ -345,17 +340,22 @@ class Write:
             return REFUSED_LAST
         if is_stopped:
             return STOPPED
-        if any(one.is_rejected and one.status == 200 and not one.previous_hop for one in writing):
+        if any(
+            one.call.decision is Decision.REJECTED and one.status == 200 and not one.call.previous_hop
+            for one in writing
+        ):
             return DECLINED
         return CONFIRMED if self._may_be_confirmed(writing, raised) else ""
 
-    def _may_be_confirmed(self, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
+    def _may_be_confirmed(self, writing: list[BlockAttempt], raised: type[BaseException] | None) -> bool:
         """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
         statuses = self._statuses
         if any(map(statuses.is_refusal, writing)):
             return False
+        if any(attempt.is_diverted and attempt.call.decision is not Decision.REJECTED for attempt in writing):
+            return True
         # Unlike a 200, these statuses cannot wrap an error.
-        if any(one.is_rejected and one.status in (201, 204) for one in writing):
+        if any(one.call.decision is Decision.REJECTED and one.status in (201, 204) for one in writing):
             return True
         if outcome(writing, statuses) == OK:
             return raised is not None and self._identifies(writing) and writing[-1].has_result
@@ -368,17 +368,17 @@ class Write:
             for place, one in enumerate(writing)
         )
 
-    def _identifies(self, writing: list[Attempt]) -> bool:
+    def _identifies(self, writing: list[BlockAttempt]) -> bool:
         return self._id is not None or any(one.refs for one in writing)
 
-    def _evidence(self, writing: list[Attempt]) -> int:
+    def _evidence(self, writing: list[BlockAttempt]) -> int:
         """0: no request; 1: a request; 2: a request with the ref, or an id."""
         observed = [one for one in writing if not one.is_unobserved]
         if self._identifies(observed):
             return 2
-        return int(any(one.is_http or not one.failed for one in observed))
+        return int(any(one.call.kind in (Kind.HTTP, Kind.GRPC) or not one.failed for one in observed))
 
-    def _outcome(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> str:
+    def _outcome(self, block: Block, writing: list[BlockAttempt], raised: type[BaseException] | None) -> str:
         self.usual.evidence = max(self.usual.evidence, self._evidence(writing))
         if observe_imported_clients() != self._unobserved:  # a client was first imported in this block
             return INFO
@@ -392,7 +392,7 @@ class Write:
             self._advise(block, writing)
         return INFO
 
-    def _is_complete(self, block: Block, writing: list[Attempt], raised: type[BaseException] | None) -> bool:
+    def _is_complete(self, block: Block, writing: list[BlockAttempt], raised: type[BaseException] | None) -> bool:
         """Whether a block without a failed step has also made all its steps and accepted their responses."""
         usual, identified = self.usual, self._identifies(writing)
         if self._evidence(writing) < usual.evidence:  # such as a `return` between the login and the write
@@ -411,15 +411,20 @@ class Write:
         usual.steps = min(steps, usual.steps or steps)
         return True
 
-    def _advise(self, block: Block, writing: list[Attempt]) -> None:
+    def _advise(self, block: Block, writing: list[BlockAttempt]) -> None:
         """Warn where a healthy application would leave every write indeterminate."""
         writer = self._writer
         if not writing and all(map(writer.statuses.acknowledges, block.attempts)):
             writer.warn("a block had no writing request, so it is indeterminate; call ref.acknowledge() if it wrote")
         for attempt in writing:
-            if attempt.stated and attempt.stated.delivery is Delivery.ONE_WAY:
+            if attempt.call.delivery is Delivery.ONE_WAY:
                 writer.warn(
                     f"{attempt.path} gets no reply, so it is indeterminate; call ref.acknowledge() if it must arrive"
+                )
+            if attempt.is_diverted:
+                writer.warn(
+                    f"status {attempt.first.code} led to another page, so the write is indeterminate; "
+                    "call ref.acknowledge() if that page stores it"
                 )
             if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
                 continue

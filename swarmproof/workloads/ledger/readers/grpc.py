@@ -1,22 +1,17 @@
-"""gRPC in ledgers: the calls of a `write()` block, and the channel of readers and invariants."""
+"""The gRPC channel of readers and invariants."""
 
 from typing import TYPE_CHECKING, Any, Final
-
-from gevent import getcurrent
 
 from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.grpc import Code
 from swarmproof.protocols.host import parse_host
-from swarmproof.records.histories.block_traces import GRPC_OK
 from swarmproof.users.grpc.accounts import Accounts
-from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of
-from swarmproof.users.grpc.rpc import Method, Rpc
+from swarmproof.users.grpc.attempts import only_reads
+from swarmproof.users.grpc.failures import Cancelled, status_of
+from swarmproof.users.grpc.rpc import Rpc
 from swarmproof.users.grpc.user import GrpcUser, channel_class, server_of
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, BrokenReader, ReadClient, ReadError
-from swarmproof.workloads.ledger.recording.attempts import GRPC, Attempt
-from swarmproof.workloads.ledger.recording.blocks import SCOPES, WATCHED, Scope
-from swarmproof.workloads.ledger.recording.observers import peer_of
 
 if TYPE_CHECKING:
     from swarmproof.users.grpc.channel import Channel
@@ -30,45 +25,6 @@ _LIKE_HTTP: Final = {
 }
 
 
-def _writes(method: Method) -> bool:
-    return Attempt(GRPC, method.path).writes
-
-
-class _CallObserver:
-    """Only a status that the server has sent counts: the client's own UNAVAILABLE may follow an applied write."""
-
-    def __init__(self, method: Method, scope: Scope | None) -> None:
-        self._writes = _writes(method)
-        # A copy, because a stream's messages may be taken after its blocks have ended and others have begun.
-        self._scope = Scope(list(scope.blocks) if scope else [])
-        self._attempt = scope.begin(GRPC, method.path) if scope else None
-        if self._attempt is not None:
-            self._attempt.is_open = True
-
-    def on_request(self, message: bytes) -> None:
-        if self._attempt is not None:
-            self._scope.add_body(self._attempt, message)
-        for block in list(WATCHED) if self._writes else ():
-            if block not in self._scope.blocks and any(form in message for form in block.forms):
-                block.note_stray()  # such as on a stream that was opened before the block
-
-    def on_end(self, rpc: Rpc) -> None:
-        if (attempt := self._attempt) is None:
-            return
-        attempt.is_open = type(rpc.failure) is Cancelled
-        if rpc.failure is None or isinstance(rpc.failure, BadStatus):
-            attempt.status = GRPC_OK + status_of(rpc.failure)[0]
-            attempt.peer = peer_of(rpc.connection.sock)
-        else:
-            attempt.unsent = not rpc.may_be_applied
-
-
-def observer_for(method: Method) -> _CallObserver | None:
-    """Return the observer of a call that the current greenlet begins, if it may matter to a block."""
-    scope = SCOPES.get(getcurrent())
-    return _CallObserver(method, scope) if scope or WATCHED or method.streams_requests else None
-
-
 class _ReadAccounts(Accounts):
     """Any error but NOT_FOUND spoils the read, even if the script catches it: it must not pass for absence."""
 
@@ -80,7 +36,7 @@ class _ReadAccounts(Accounts):
         if client.retry_until:  # an invariant is not run again after an error
             rpc.waits_for_ready = True
         rpc.run()
-        client.note_grpc_call(writes=_writes(method), streams=False)
+        client.note_grpc_call(writes=not only_reads(method.path), streams=False)
         code, details = status_of(rpc.failure)
         is_absent = code is Code.NOT_FOUND and not rpc.received_bytes
         if not (code is Code.OK or is_absent or rpc.is_expected or isinstance(rpc.failure, Cancelled)):

@@ -1,0 +1,221 @@
+"""Observes HTTP libraries below their redirects and retries.
+
+The response that a script gets hides earlier requests, and a final "connection refused" may follow one that was
+applied. Other libraries are left to `sockets`.
+"""
+
+import contextlib
+import functools
+import http.client
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+import geventhttpclient.client
+import requests
+import urllib3
+from gevent import getcurrent
+
+from swarmproof.load.locust_adapter.patches import Function, around, wrap
+from swarmproof.records.tracking.call_log import OBSERVERS, CallLog, log_for
+from swarmproof.records.tracking.call_outcomes import CallOutcome, Delivery, peer_of
+
+#: Set on a response: its attempt. Set on a connection of http.client: the log and the attempt of its request.
+_ATTEMPT: Final = "_swarmproof_attempt"
+
+
+def observe_locusts_libraries() -> None:
+    """Call it once in a process."""
+    _observe_http_client()
+    _observe_urllib3()
+    _observe_geventhttpclient()
+    wrap(requests.Session, "send", _noting_graphql_errors)
+
+
+def _noting_graphql_errors(send: Function) -> Function:
+    def observed(*arguments: Any, **named: Any) -> Any:
+        response = send(*arguments, **named)
+        if (log := OBSERVERS.get(getcurrent())) and log.last and not named.get("stream"):
+            log.last.note_graphql_errors(lambda: response.content)
+        return response
+
+    return observed
+
+
+def _note_cut(response: Any) -> None:
+    if call := getattr(response, _ATTEMPT, None):
+        call.delivery = Delivery.CUT
+
+
+def _noting_cuts(read: Function) -> Function:
+    def observed(response: Any, *arguments: Any, **named: Any) -> Any:
+        try:
+            return read(response, *arguments, **named)
+        except Exception:
+            _note_cut(response)
+            raise
+
+    return observed
+
+
+def _observe_http_client() -> None:
+    """Used by HttpUser, requests, urllib3 and urllib."""
+    owner = http.client.HTTPConnection
+
+    @around(owner, "putrequest")
+    def putrequest(original: Function, connection: Any, method: str, url: str, *rest: Any, **named: Any) -> Any:
+        log = log_for(method)
+        setattr(connection, _ATTEMPT, log and (log, log.begin_http(method, url)))
+        return original(connection, method, url, *rest, **named)
+
+    @around(owner, "endheaders")
+    def endheaders(original: Function, connection: Any, message_body: Any = None, **named: Any) -> Any:
+        if connection.sock is None and connection.auto_open and (attempt := getattr(connection, _ATTEMPT, None)):
+            log, call = attempt
+            try:
+                log.covering(connection.connect)  # as `send` would, where its errors look like those of sending
+            except BaseException:
+                log.add_part(call, message_body)
+                log.end(call, Delivery.NOT_SENT)
+                raise
+        return original(connection, message_body, **named)
+
+    @around(owner, "send")
+    def send(original: Function, connection: Any, data: Any) -> Any:
+        if not (attempt := getattr(connection, _ATTEMPT, None)):
+            return original(connection, data)
+        log, call = attempt
+        is_head = isinstance(data, bytes) and data.startswith((f"{call.request_type} ".encode(), b"CONNECT "))
+        log.add_part(call, data, is_body=not is_head)
+        try:
+            return log.covering(original, connection, data)
+        except BaseException:
+            log.end(call)
+            raise
+
+    @around(owner, "getresponse")
+    def getresponse(original: Function, connection: Any) -> Any:
+        if not (attempt := vars(connection).pop(_ATTEMPT, None)):
+            return original(connection)
+        log, call = attempt
+        call.peer = peer_of(connection.sock)
+        try:
+            response = original(connection)
+            log.end_http(call, response.status, response.getheader("Location", ""))
+        finally:
+            log.end(call)
+        setattr(response, _ATTEMPT, call)
+        return response
+
+    for name in ("read", "read1", "readinto", "readline"):
+        wrap(http.client.HTTPResponse, name, _noting_cuts)
+
+
+def _observe_urllib3() -> None:
+    @around(urllib3.HTTPConnectionPool, "urlopen")
+    def urlopen(original: Function, pool: Any, method: str, url: str, *rest: Any, **named: Any) -> Any:
+        log = log_for(method)
+        before = log.last if log else None
+        try:
+            return original(pool, method, url, *rest, **named)
+        except BaseException as error:
+            if log:  # with TLS it connects before http.client sees the request
+                call = (log.since(before) or [log.begin_http(method, url)])[0]
+                log.add_part(call, named.get("body"))
+                is_unsent = isinstance(getattr(error, "reason", error), urllib3.exceptions.ConnectTimeoutError)
+                log.end(call, Delivery.NOT_SENT if is_unsent else Delivery.UNANSWERED)
+            raise
+
+    @contextlib.contextmanager
+    def noting_cut(catcher: Any, response: Any) -> Iterator[None]:
+        try:
+            with catcher:
+                yield
+        except Exception:
+            _note_cut(response._original_response)
+            raise
+
+    @around(urllib3.HTTPResponse, "_error_catcher")  # it surrounds every read, also those that bypass http.client
+    def error_catcher(original: Function, response: Any) -> Any:
+        return noting_cut(original(response), response) if getcurrent() in OBSERVERS else original(response)
+
+
+def _observe_geventhttpclient() -> None:
+    """Used by Locust's FastHttpUser. It takes a socket from its pool each time that it sends a request."""
+    module = geventhttpclient.client
+    #: By greenlet, its log and what gives the record of its request's next attempt.
+    sending: dict[Any, tuple[CallLog, Callable[[], CallOutcome]]] = {}
+
+    @around(module.HTTPClient, "request")
+    def request(original: Function, client: Any, method: str, request_uri: str, *rest: Any, **named: Any) -> Any:
+        if (log := log_for(method)) is None:
+            return original(client, method, request_uri, *rest, **named)
+        calls: list[CallOutcome] = []
+
+        def begin() -> CallOutcome:
+            if calls:
+                log.end(calls[-1])
+            calls.append(log.begin_http(method, request_uri, *(named.get("headers") or {}).values()))
+            log.add_part(calls[-1], rest[0] if rest else named.get("body"), is_body=True)
+            return calls[-1]
+
+        sending[getcurrent()] = log, begin
+        try:
+            response = log.covering(original, client, method, request_uri, *rest, **named)
+        except BaseException:
+            log.end(calls[-1] if calls else begin())
+            raise
+        finally:
+            del sending[getcurrent()]
+        log.end_http(calls[-1] if calls else begin(), response.status_code, response.get("location") or "")
+        setattr(response, _ATTEMPT, calls[-1])
+        return response
+
+    @around(module.ConnectionPool, "get_socket")
+    def get_socket(original: Function, pool: Any) -> Any:
+        if getcurrent() not in sending:
+            return original(pool)
+        log, begin = sending[getcurrent()]
+        call = begin()
+        try:
+            sock = original(pool)
+        except BaseException:
+            log.end(call, Delivery.NOT_SENT)
+            raise
+        call.peer = peer_of(sock)
+        return sock
+
+    for name in ("read", "readline"):
+        wrap(module.HTTPSocketPoolResponse, name, _noting_cuts)
+
+
+@functools.cache
+def observe_httpx(module: Any) -> None:
+    """Observe its synchronous client."""
+
+    @around(module.HTTPTransport, "handle_request")
+    def handle_request(original: Function, transport: Any, request: Any) -> Any:
+        if (log := log_for(request.method)) is None:
+            return original(transport, request)
+        call = log.begin_http(request.method, str(request.url), *request.headers.values())
+        log.add_part(call, request.read() if isinstance(request.stream, module.ByteStream) else None, is_body=True)
+        try:
+            response = log.covering(original, transport, request)
+        except BaseException as error:
+            is_unsent = isinstance(error, module.ConnectError | module.ConnectTimeout | module.PoolTimeout)
+            log.end(call, Delivery.NOT_SENT if is_unsent else Delivery.UNANSWERED)
+            raise
+        if stream := response.extensions.get("network_stream"):
+            call.peer = peer_of(stream.get_extra_info("socket"))
+        log.end_http(call, response.status_code, response.headers.get("location", ""))
+        setattr(response, _ATTEMPT, call)
+        return response
+
+    @around(module.Response, "iter_raw")
+    def iter_raw(original: Function, response: Any, *rest: Any, **named: Any) -> Iterator[bytes]:
+        try:
+            yield from original(response, *rest, **named)
+        except Exception:
+            _note_cut(response)
+            raise
+
+    wrap(module.Client, "send", _noting_graphql_errors)

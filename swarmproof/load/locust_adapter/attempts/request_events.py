@@ -1,0 +1,69 @@
+"""Locust's `request` event: it reports on an attempt that was observed, or is all that is known of one."""
+
+import sys
+from numbers import Real
+from time import monotonic_ns
+from typing import Any, Final
+
+from swarmproof.core.units import NS_PER_MS
+from swarmproof.load.locust_adapter.frames import caught_by_locust
+from swarmproof.protocols.grpc import is_standard_read
+from swarmproof.records.recorder import Recorded
+from swarmproof.records.tracking.call_log import CallLog, log_for, split_url
+from swarmproof.records.tracking.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
+
+#: A longer response time is not believed.
+_MAX_RESPONSE_MS: Final = 86_400_000
+
+
+def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **details: Any) -> None:
+    method = str(request_type).upper()
+    if (log := log_for(method)) is None or log.is_reporting:
+        return
+    is_ours = isinstance(details.get("start_time"), Recorded)
+    if is_ours and method == GRPC:  # the channel has reported the call
+        return
+    log.drop_unobserved()
+    status, took_ms = getattr(details.get("response"), "status_code", None), details.get("response_time")
+    call = log.last if log.last and not log.last.is_reported else None
+    if call is None or (status is None and call.request_type != method):
+        is_timed = isinstance(took_ms, Real) and 0 <= float(took_ms) < _MAX_RESPONSE_MS
+        sent_ns = monotonic_ns() - (int(took_ms * NS_PER_MS) if is_timed else 0)
+        # An event of another type may time an SDK's request. Outside a block, the latest one may be long ago.
+        if not (call and call.writes and (log.in_block or call.ended_ns > sent_ns)):
+            if is_ours and not log.in_block:
+                return
+            call = _add(log, method, str(name), sent_ns, status, has_failed=bool(exception))
+    call.name = str(name)
+    note_report(log, call, has_failed=bool(exception))
+
+
+# Our own clients may keep counting successes without an event (`swarmproof.load.recording.requests`).
+on_request.skips_recorded = True  # type: ignore[attr-defined]
+
+
+def _add(log: CallLog, method: str, name: str, sent_ns: int, status: object, *, has_failed: bool) -> CallOutcome:
+    path, query = split_url(name)
+    only_reads = method in READING or (method == GRPC and is_standard_read(path))
+    call = CallOutcome(Kind.EVENT, method, path, name, sent_ns, query, only_reads=only_reads)
+    log.add_part(log.add(call), name)
+    # `events.request.measure` reports a success when a `gevent.Timeout` or a kill passes through it.
+    handled = sys.exception()
+    is_interrupted = not isinstance(handled, Exception | None) and not caught_by_locust(handled)  # not in on_stop
+    if isinstance(status, int) and 100 <= status <= 599:
+        call.kind = Kind.HTTP
+        log.end_http(call, status)
+    elif has_failed or is_interrupted:
+        log.end(call)
+        log.decide(call, Decision.FAILED)
+    else:
+        call.answer = Answer.REPLY
+        log.end(call, Delivery.ANSWERED)
+    return call
+
+
+def note_report(log: CallLog, call: CallOutcome, *, has_failed: bool) -> None:
+    """Note the event of an attempt. Clients fail every 4xx by themselves, which is no decision of the script."""
+    call.is_reported = True
+    if has_failed and call.answer is Answer.REPLY and call.decision is None:
+        log.decide(call, Decision.FAILED)

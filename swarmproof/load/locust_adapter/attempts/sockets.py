@@ -1,0 +1,137 @@
+"""Observes HTTP/1 on Python's sockets, for the clients that `http_libraries` does not know.
+
+That covers aiohttp, asynchronous httpx, urllib3-future and hand-written clients, with or without TLS. HTTP/2 is
+only noticed.
+"""
+
+import re
+import socket
+import ssl
+from typing import Any, Final
+
+import gevent.socket
+import gevent.ssl
+
+from swarmproof.load.locust_adapter.patches import Function, wrap
+from swarmproof.load.locust_adapter.runtime.tls_resets import observe_tls_reads
+from swarmproof.records.tracking.call_log import CallLog, current_log
+from swarmproof.records.tracking.call_outcomes import READING
+
+#: Only so much of each send and receive is examined.
+_MAX_BYTES: Final = 1 << 16
+#: Requests of one greenlet that wait for a response. Beyond this number, the oldest is unanswered.
+_MAX_WAITING: Final = 1000
+_REQUEST: Final = re.compile(rb"([A-Z]{3,20}) (\S+) HTTP/1\.[01]\r\n")
+_HTTP2_PREFACE: Final = b"PRI * HTTP/2.0"
+_ALPN: Final = "selected_alpn_protocol"
+_STATUS: Final = re.compile(rb"(?:^|\r\n\r\n)HTTP/1\.[01] ([2-5]\d\d)")
+_LOCATION: Final = re.compile(rb"\r\nlocation:[ \t]*([^\r]*)", re.IGNORECASE)
+_UPGRADE: Final = re.compile(rb"\r\nupgrade:[ \t]*websocket", re.IGNORECASE)
+
+
+def _head_of(data: Any) -> bytes:
+    if type(data) is bytes:
+        return data[:_MAX_BYTES]
+    try:
+        return bytes(memoryview(data).cast("B")[:_MAX_BYTES])
+    except (TypeError, ValueError):
+        return b""
+
+
+def _give_up(log: CallLog, socket_id: int) -> None:
+    if waiting := log.on_wire.pop(socket_id, None):
+        log.end(waiting[0])
+
+
+def _sent(log: CallLog, sock: Any, data: bytes) -> None:
+    if request := _REQUEST.match(data):
+        _give_up(log, id(sock))
+        method = request[1].decode()
+        if method in READING and not log.in_block:
+            return
+        if method != "CONNECT" and not _UPGRADE.search(data):  # those open another protocol
+            head, _, data = data.partition(b"\r\n\r\n")
+            log.on_wire[id(sock)] = log.begin_http(method, request[2].decode("latin-1"), head), b""
+            if len(log.on_wire) > _MAX_WAITING:
+                _give_up(log, next(iter(log.on_wire)))
+    if id(sock) in log.on_wire:
+        log.add_part(log.on_wire[id(sock)][0], data, is_body=True)
+    if log.in_block:
+        if data.startswith(_HTTP2_PREFACE) or (hasattr(sock, _ALPN) and getattr(sock, _ALPN)() == "h2"):
+            log.note_unobserved("HTTP/2")
+        log.note_socket_use(has_sent=True)
+
+
+def _received(sock: Any, result: Any, arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
+    if (log := current_log()) is None or id(sock) not in log.on_wire:
+        return
+    if isinstance(result, int):  # the number of bytes put into a buffer
+        buffers = (value for value in (*arguments, *named.values()) if not isinstance(value, int))
+        result = _head_of(next(buffers, b""))[:result]
+    call, head = log.on_wire.pop(id(sock))
+    head = (head + result)[:_MAX_BYTES]
+    status = _STATUS.search(head)
+    fields, end, _ = head[status.end() if status else 0 :].partition(b"\r\n\r\n")
+    if result and not (status and end):
+        log.on_wire[id(sock)] = call, head
+    if status:  # a client may read no further
+        location = _LOCATION.search(fields)
+        log.end_http(call, int(status[1]), location[1].decode("latin-1") if location else "")
+    elif not result:
+        log.end(call)
+
+
+def _sending(original: Function) -> Function:
+    def send(sock: Any, data: Any, *arguments: Any, **named: Any) -> Any:
+        count = original(sock, data, *arguments, **named)
+        if count and (log := current_log()) and not log.is_covered:
+            _sent(log, sock, _head_of(data)[:count])
+        return count
+
+    return send
+
+
+def _sending_parts(original: Function) -> Function:
+    def sendmsg(sock: Any, buffers: Any, *arguments: Any, **named: Any) -> Any:
+        count = original(sock, parts := list(buffers), *arguments, **named)
+        if count and (log := current_log()) and not log.is_covered:
+            _sent(log, sock, b"".join(map(_head_of, parts))[:count])
+        return count
+
+    return sendmsg
+
+
+def _receiving(original: Function) -> Function:
+    def receive(sock: Any, *arguments: Any, **named: Any) -> Any:
+        result = original(sock, *arguments, **named)
+        _received(sock, result, arguments, named)
+        return result
+
+    return receive
+
+
+def _connecting(original: Function) -> Function:
+    def connect(sock: Any, *arguments: Any, **named: Any) -> Any:
+        if (log := current_log()) and not log.is_covered and sock.type == socket.SOCK_STREAM:
+            _give_up(log, id(sock))  # ids are used again
+            log.note_socket_use(has_sent=False)
+        return original(sock, *arguments, **named)
+
+    return connect
+
+
+def observe_sockets() -> None:
+    """Call it once in a process. The other methods of these classes call these."""
+    for owner, make, names in (
+        (gevent.socket.socket, _sending, ("send",)),
+        (gevent.socket.socket, _sending_parts, ("sendmsg",)),
+        (gevent.socket.socket, _receiving, ("recv", "recv_into")),
+        (gevent.socket.socket, _connecting, ("connect", "connect_ex")),
+        (gevent.ssl.SSLSocket, _sending, ("send", "write")),
+        (ssl.SSLObject, _sending, ("write",)),  # asyncio's TLS
+        (ssl.SSLObject, _receiving, ("read",)),
+    ):
+        for name in names:
+            if hasattr(owner, name):
+                wrap(owner, name, make)
+    observe_tls_reads(_received)

@@ -1,0 +1,47 @@
+"""The one way in which a function of Locust, Python or a library is replaced.
+
+One module wraps each function. Where several parts need it, that wrapper calls them.
+"""
+
+import functools
+from collections.abc import Callable
+from typing import Any, Final, NamedTuple
+
+Function = Callable[..., Any]
+
+
+class _Patch(NamedTuple):
+    module: str
+    original: Function
+
+
+_patches: Final[dict[tuple[Any, str], _Patch]] = {}
+
+
+def wrap(owner: Any, name: str, make: Callable[[Function], Function]) -> None:
+    """Replace a function of a class or module with `make(original)`. Raises RuntimeError if another module has."""
+    if (earlier := _patches.get((owner, name))) and earlier.module != make.__module__:
+        raise RuntimeError(f"{earlier.module} already wraps {owner.__name__}.{name}; extend that wrapper")
+    original = getattr(owner, name)
+    wrapper = functools.wraps(original)(make(original))
+    _patches[owner, name] = _Patch(make.__module__, original)
+    setattr(owner, name, staticmethod(wrapper) if isinstance(vars(owner).get(name), staticmethod) else wrapper)
+
+
+def around(owner: Any, name: str) -> Callable[[Function], None]:
+    """Decorate a function that takes the original and then its arguments. It costs one call more than `wrap`."""
+
+    def install(function: Function) -> None:
+        def make(original: Function) -> Function:
+            return lambda *arguments, **named: function(original, *arguments, **named)
+
+        make.__module__ = function.__module__
+        wrap(owner, name, make)
+
+    return install
+
+
+def unwrap(owner: Any, name: str) -> None:
+    """Restore a function, if it is wrapped."""
+    if patch := _patches.pop((owner, name), None):
+        setattr(owner, name, patch.original)

@@ -1,0 +1,1 @@
+"""The wrappers of Python and gevent that do not observe requests."""

@@ -1,0 +1,216 @@
+"""Where clients report their attempts, and who hears of them.
+
+Each greenlet has a `CallLog` while somebody wants its attempts: a ledger's block wants all of its greenlets', and
+listeners those of the whole process that may write. Otherwise a client only tests `LISTENERS`, and builds no record.
+"""
+
+import contextlib
+import re
+from collections.abc import Callable, Iterator
+from enum import IntEnum, auto
+from time import monotonic_ns
+from typing import Any, Final
+
+from greenlet import getcurrent
+
+from swarmproof.records.tracking.call_outcomes import (
+    MAX_BODY_BYTES,
+    READING,
+    Answer,
+    CallOutcome,
+    Decision,
+    Delivery,
+    Kind,
+)
+
+_URL: Final = re.compile(r"(?:\w+://[^/?#]*)?([^?#;]*)([^#]*)")
+#: A redirect is looked for among so many of the latest attempts, as an event loop interleaves requests.
+_HOPS_SEARCHED: Final = 8
+_ANSWERS: Final = {2: Answer.REPLY, 3: Answer.REDIRECT}
+
+
+class Moment(IntEnum):
+    """When a listener is given a record. It is the same record each time, and the client completes it."""
+
+    #: Its method and path are known.
+    BEGUN = auto()
+    #: `latest_part` is about to be sent.
+    SENDING = auto()
+    #: It has a status, or has failed. A hand-written client that never reads its socket does not get here.
+    ENDED = auto()
+    #: It has got a `decision`. Most attempts get none.
+    DECIDED = auto()
+
+
+Listener = Callable[[CallOutcome], None]
+
+#: They are called in the greenlet that sends. Add one with `locust_adapter.attempts.subscription.subscribe`.
+LISTENERS: Final[dict[Moment, list[Listener]]] = {}
+#: The `CallLog` of each greenlet that is in a ledger's block. A process that has blocks also has listeners.
+OBSERVERS: Final[dict[Any, Any]] = {}
+
+
+def split_url(url: str) -> tuple[str, ...]:
+    """Return the path, and what follows it. Only the path may be stored: the rest may hold credentials."""
+    return match.groups() if (match := _URL.match(url)) else ("", "")
+
+
+def _publish(moment: Moment, call: CallOutcome) -> None:
+    if moment in LISTENERS and not call.only_reads:
+        for listener in LISTENERS[moment]:
+            listener(call)
+
+
+class CallLog:
+    """The attempts of one greenlet."""
+
+    in_block = False
+
+    def __init__(self) -> None:
+        #: Outside a block, only the latest.
+        self.calls: list[CallOutcome] = []
+        self.last: CallOutcome | None = None
+        #: Locust's name for the request that a session is making.
+        self.name = ""
+        #: The `request` event that is being fired belongs to a known attempt.
+        self.is_reporting = False
+        #: So does the traffic on sockets.
+        self.is_covered = False
+        #: By the id of its socket, each attempt that is followed there, and its response so far.
+        self.on_wire: dict[int, tuple[CallOutcome, bytes]] = {}
+
+    def add(self, call: CallOutcome) -> CallOutcome:
+        """Add an attempt that begins, and return it."""
+        call.in_block, self.last = self.in_block, call
+        self.calls.append(call)
+        if not self.in_block:
+            del self.calls[:-_HOPS_SEARCHED]
+        _publish(Moment.BEGUN, call)
+        return call
+
+    def begin_http(self, method: str, url: str, *headers: object) -> CallOutcome:
+        """Add an HTTP request. It is unanswered until stated otherwise."""
+        path, query = split_url(url)
+        method = method.upper()
+        call = CallOutcome(Kind.HTTP, method, path, self.name, monotonic_ns(), query, b"", method in READING)
+        latest = self.calls[-_HOPS_SEARCHED:]
+        for hop in latest:
+            if hop.location and hop.is_continued_by(call) and all(other.previous_hop is not hop for other in latest):
+                call.previous_hop = hop
+        self.add(call)
+        self.add_part(call, url)
+        for header in headers:
+            self.add_part(call, header)
+        return call
+
+    def add_part(self, call: CallOutcome, data: object, *, is_body: bool = False) -> None:
+        """Note a part of a request. Streams are left unread."""
+        if isinstance(data, str):
+            data = data.encode(errors="replace")
+        elif not isinstance(data, (bytes, bytearray)):
+            return
+        if is_body:
+            call.request += data[: MAX_BODY_BYTES - len(call.request)]
+        self.examine(call, data)
+        if Moment.SENDING in LISTENERS:
+            call.latest_part = data
+            _publish(Moment.SENDING, call)
+            call.latest_part = b""
+
+    def end(self, call: CallOutcome, delivery: Delivery = Delivery.UNANSWERED) -> None:
+        """End an attempt, unless it has ended."""
+        if not call.ended_ns:
+            call.delivery, call.ended_ns = delivery, monotonic_ns()
+            if delivery is Delivery.NOT_SENT:
+                call.sent_ns = 0
+            _publish(Moment.ENDED, call)
+
+    def end_http(self, call: CallOutcome, status: int, location: str = "") -> None:
+        """Note the head of a response. It may follow an error in sending, if the server has answered early."""
+        call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100, Answer.ERROR)
+        call.delivery = Delivery.ANSWERED
+        self.end(call, Delivery.ANSWERED)
+
+    def decide(self, call: CallOutcome, decision: Decision) -> None:
+        call.decision = decision
+        _publish(Moment.DECIDED, call)
+
+    def add_outcome(self, call: CallOutcome) -> None:
+        """Add a complete record. A client that learns more later changes the record."""
+        body, call.request, call.is_reported = call.request, b"", True
+        self.add_part(self.add(call), body, is_body=True)
+        _publish(Moment.ENDED, call)
+        if call.decision:
+            _publish(Moment.DECIDED, call)
+
+    def since(self, earlier: CallOutcome | None) -> list[CallOutcome]:
+        """Return the attempts that have begun since `earlier` was the last."""
+        return self.calls[self.calls.index(earlier) + 1 if earlier and earlier in self.calls else 0 :]
+
+    def covering(self, send: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:
+        """Call a function whose traffic belongs to a known attempt."""
+        before, self.is_covered = self.is_covered, True
+        try:
+            return send(*arguments, **named)
+        finally:
+            self.is_covered = before
+
+    def stating(self, send: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:
+        """Call a function whose traffic and `request` events belong to known attempts."""
+        before = self.is_reporting, self.is_covered
+        self.is_reporting = self.is_covered = True
+        try:
+            return send(*arguments, **named)
+        finally:
+            self.is_reporting, self.is_covered = before
+
+    # The log of a block overrides the rest.
+
+    def examine(self, call: CallOutcome, part: bytes | bytearray) -> None:
+        """Look at a part of a request in full."""
+
+    def note_socket_use(self, *, has_sent: bool) -> None:
+        """An unknown client has opened a connection, or sent something."""
+
+    def note_unobserved(self, client: str) -> None:
+        """A client whose requests cannot be seen is at work."""
+
+    def drop_unobserved(self) -> None:
+        """A `request` event gives the result of such a client."""
+
+    def resume(self) -> None:
+        """Its greenlet has left `unobserved`."""
+
+
+def current_log() -> CallLog | None:
+    """Return the log of the current greenlet, if anybody wants its attempts."""
+    greenlet = getcurrent()
+    log: CallLog | None = OBSERVERS.get(greenlet)
+    if log is None and LISTENERS:
+        try:
+            log = greenlet.call_log
+        except AttributeError:
+            log = greenlet.call_log = CallLog()
+    return log
+
+
+def log_for(method: object) -> CallLog | None:
+    """Return the log for a request with this method. Only blocks want reads."""
+    return OBSERVERS.get(getcurrent()) if method in READING else current_log()
+
+
+@contextlib.contextmanager
+def unobserved() -> Iterator[None]:
+    """Hide what the current greenlet does meanwhile, such as a reconnect, from its blocks and from the listeners."""
+    state = vars(getcurrent())
+    of_block, outside = OBSERVERS.pop(getcurrent(), None), state.get("call_log", False)
+    state["call_log"] = None
+    try:
+        yield
+    finally:
+        if outside is False:
+            del state["call_log"]
+        else:
+            state["call_log"] = outside
+        if of_block is not None:
+            of_block.resume()
