@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import Recipe
-from swarmproof.faults.selection import Choice
+from swarmproof.faults.selection import Choice, split_target
 from swarmproof.protocols.kv import GET, KvRequest
 from swarmproof.records.run.deploys import Deploy
 from swarmproof.targets.base import Member, Target
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
 PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
 WITH_LINKS: Final = "with links (`links = true` in [[target]], or `swarmproof up --links`)"
-#: Begins the error of a fault that needed more load. `explore` then repeats the run with more.
-ENDED_EARLY: Final = "the load ended, or the fault was healed,"
 
 T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
@@ -40,6 +38,10 @@ MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
 
 class NoEffect(Exception):
     """Raised by a fault that cannot be injected here. The text is recorded as the reason, and the run is UNKNOWN."""
+
+
+class EndedEarly(NoEffect):
+    """Raised by a fault that needed more load. `explore` then repeats the run with more."""
 
 
 class Unreached(NoEffect):
@@ -93,6 +95,11 @@ class Injection:
     over_ns: int | None = field(default=None, init=False)
     #: For its record, from `before_injection` on.
     deploy: Deploy | None = field(default=None, init=False)
+
+    @property
+    def selector(self) -> str:
+        """`target` without its service: "leader" for "leader of db"."""
+        return split_target(self.target)[0]
 
     @property
     def nodes(self) -> Sequence[Member]:

@@ -28,10 +28,10 @@ _OF_HISTORY: Final = frozenset({"linearizability", "sequential", "values", "dura
 _HISTORY: Final = ("operations", "events", "writers", CLOCKS_JSON, RUN_JSON)
 #: The same for the checks of what happened when; this is the default.
 _TIMELINE: Final = (*_HISTORY, "latency", FAULTS_JSONL, OBSERVATIONS_FORMAT.files)
-#: Other checks, by the first word of their name. No gap explains a wrong reply or a broken invariant that was recorded.
+#: Other checks, by kind. No gap explains a wrong reply or a broken invariant that was recorded.
 _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     **dict.fromkeys(("records", "generator", "invariant", "protocol"), ()),
-    "final": _HISTORY,
+    "final state": _HISTORY,
     "services": (FAULTS_JSONL, OBSERVATIONS_FORMAT.files, RUN_JSON),
     "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
@@ -53,7 +53,7 @@ def softened(check: Check, case: Case) -> Check:
         return with_damaged_history(
             unproven(unless_reply_was_replaced(check, case), case.unsalvaged_workers), case.damage
         )
-    if _affects(case.damage, _DEPENDS_ON.get(check.name.partition(" ")[0], _TIMELINE)):
+    if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)):
         return without_verdict(check)
     if check.name == "protocol" and _affects(case.damage, _REPLIES):
         return replace(check, reason=_partial(check)) if check.verdict == INVALID else without_verdict(check)

@@ -10,7 +10,8 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, exit_code
-from swarmproof.core.listing import name_some
+from swarmproof.core.listing import first_clause, name_some
+from swarmproof.records.run import old_texts
 from swarmproof.records.run.observations import Observation
 
 VALID = "valid"
@@ -34,6 +35,9 @@ _WHATEVER_IS_CLAIMED = ("protocol", "faults", "thresholds")
 #: Of claims that are less than the strongest: what is said when one held, and the checks of what is more.
 _CLAIMED = {"no lost writes": "no acknowledged write is lost"}
 _STRONGER = {"linearizability": "linearizable", "sequential": "sequential"}
+
+#: The family of the checks of `@invariant`.
+INVARIANT = "invariant"
 
 NOTHING_CLAIMED = "nothing was claimed (no ledger, invariant or threshold)"
 NO_WRITE_CHECKED = "no user write was checked"
@@ -163,6 +167,13 @@ class Check:
     #: Abnormal things that the check noticed. The judge turns them into `rulings`, which can worsen the verdict.
     observations: tuple[Observation, ...] = ()
     rulings: tuple[Ruling, ...] = ()
+    #: What checks with names of the user's have in common, such as "invariant".
+    family: str = ""
+
+    @property
+    def kind(self) -> str:
+        """Its family, or else its name."""
+        return self.family or self.name
 
     def to_json(self) -> dict[str, Any]:
         """Return its entry in verdict.json."""
@@ -186,7 +197,7 @@ class Check:
 
     def to_result(self) -> dict[str, Any]:
         """Without the evidence, whose size has no bound."""
-        result = {name: getattr(self, name) for name in ("name", "verdict", "reason", "brief", "not_checked")}
+        result = {name: getattr(self, name) for name in ("name", "verdict", "reason", "brief", "not_checked", "family")}
         return result | ({"observations": [one.to_json() for one in self.rulings]} if self.rulings else {})
 
     @classmethod
@@ -197,7 +208,8 @@ class Check:
             raise ValueError(f"there is no verdict {verdict}")
         not_checked = tuple(map(str, result["not_checked"]))
         rulings = tuple(map(Ruling.from_json, result.get("observations", ())))
-        return cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings)
+        family = str(result.get("family", INVARIANT if old_texts.is_invariant(name) else ""))
+        return cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings, family=family)
 
 
 def distinct_names(results: Sequence[tuple[str, str]]) -> list[str]:
@@ -215,6 +227,12 @@ def distinct_names(results: Sequence[tuple[str, str]]) -> list[str]:
             taken.add(names[index])
         seen.add(name)
     return names
+
+
+def _with_remark(reason: str, remark: str) -> str:
+    """Put a remark where it survives the shortening of the reason for a headline."""
+    head = first_clause(reason)
+    return head + remark + reason[len(head) :]
 
 
 def _reasons(checks: Sequence[Check], verdict: str) -> list[str]:
@@ -254,6 +272,12 @@ class Verdict:
         return max(counting, key=SEVERITY.__getitem__, default=UNKNOWN)
 
     @property
+    def has_claims(self) -> bool:
+        """Whether the run has a workload, an invariant or a threshold."""
+        kinds = {check.kind for check in self.checks if check.verdict != NOT_APPLICABLE}
+        return bool(self.claimed or kinds & {INVARIANT, "thresholds"})
+
+    @property
     def missed_threshold(self) -> bool:
         return any(check.verdict == MISSED for check in self.checks)
 
@@ -276,7 +300,7 @@ class Verdict:
     def not_checked(self) -> list[str]:
         """Everything that the verdict does not cover, one phrase each."""
         phrases = [*self.omissions, *(one for check in self.checks for one in check.not_checked)]
-        if self.losses is None and not any(one.startswith("lost writes") for one in phrases):
+        if self.losses is None and not any(check.evidence.get("losses_undecided") for check in self.checks):
             phrases.insert(0, f"lost writes: {'no check looked for them' if self.claimed else NO_WRITE_CHECKED}")
         return list(dict.fromkeys(phrases))
 
@@ -313,9 +337,8 @@ class Verdict:
             reasons += [] if self.claimed else [NO_WRITE_CHECKED]
         if defaults := [one.claim for one in self.claimed if not one.stated and one.verdict == worst != UNKNOWN]:
             named = f"{' and '.join(map(repr, dict.fromkeys(defaults)))} is only swarmproof's default claim"
-            first, separator, rest = reasons[0].partition("; ")
             if worst == INVALID or len(defaults) == len(self.claimed):
-                reasons[0] = f"{first} ({named if worst == INVALID else 'default claim'}){separator}{rest}"
+                reasons[0] = _with_remark(reasons[0], f" ({named if worst == INVALID else 'default claim'})")
         if worst == VALID:
             reasons = self._with_reservations(reasons)
         reasons += [check.reason for check in self.checks if check.verdict == MISSED]
@@ -324,13 +347,10 @@ class Verdict:
     def _with_reservations(self, reasons: list[str]) -> list[str]:
         """Put what a VALID does not mean into the first reason, which is the one beside the headline."""
         noted = [one.sentence for check in self.checks for one in check.rulings if one.effect == "noted"]
-        names = {check.name.partition(" ")[0] for check in self.checks if check.verdict != NOT_APPLICABLE}
-        has_claims = bool(self.claimed or names & {"invariant", "thresholds"})
         if noted:
             more = f", with {plural(len(noted) - 1, 'more observation')}" if noted[1:] else ""
-            return [f"but {noted[0]}{more}{'' if has_claims else f', and {NOTHING_CLAIMED}'}", *reasons]
-        first, separator, rest = reasons[0].partition("; ")
-        return reasons if has_claims else [f"{first}, but {NOTHING_CLAIMED}{separator}{rest}", *reasons[1:]]
+            return [f"but {noted[0]}{more}{'' if self.has_claims else f', and {NOTHING_CLAIMED}'}", *reasons]
+        return reasons if self.has_claims else [_with_remark(reasons[0], f", but {NOTHING_CLAIMED}"), *reasons[1:]]
 
     def _valid(self, names: Collection[str]) -> list[str]:
         return [check.reason for check in self.checks if check.name in names and check.verdict == VALID]
@@ -360,6 +380,7 @@ class Verdict:
             **({"claims": self.claims} if self.claims else {}),
             "exit_code": self.exit_code,
             "summary": self.summary,
+            "has_claims": self.has_claims,
             "claimed": [one.to_json() for one in self.claimed],
             "not_checked": self.not_checked,
             "observations": [one.to_json() | {"check": check.name} for check in self.checks for one in check.rulings],

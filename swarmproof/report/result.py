@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, exit_code
+from swarmproof.core.listing import first_clause
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.records.run import old_texts
 from swarmproof.records.run.load_info import LocustExit
 from swarmproof.report.json_values import objects, texts
 from swarmproof.report.numbers import count
@@ -43,6 +45,13 @@ class Result:
     observations: tuple[Mapping[str, Any], ...] = ()
     #: For each resource, the objects that the run created and failed to delete.
     left_behind: tuple[str, ...] = ()
+    #: Whether the run has a workload, an invariant or a threshold.
+    has_claims: bool = True
+
+    @property
+    def short_reason(self) -> str:
+        """What is shown beside the headline where there is only one line."""
+        return first_clause(self.reason)
 
     @property
     def observed(self) -> list[str]:
@@ -102,7 +111,8 @@ def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = (), locust: 
         reason = (harness or missed)[0]
     observations = tuple(objects(verdict.get("observations")))
     not_checked, left_behind = texts(verdict.get("not_checked")), tuple(undeleted_objects(verdict))
-    return Result(code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind)
+    has_claims = bool(verdict["has_claims"]) if "has_claims" in verdict else old_texts.has_claims(verdict)
+    return Result(code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind, has_claims)
 
 
 def process_exit_code(exit_code: int, locust: LocustExit) -> int:

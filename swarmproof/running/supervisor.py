@@ -291,7 +291,13 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             "pid": os.getpid(),
             "targets": self.rows(),
             "faults": [
-                {"id": record.id, "kind": record.kind, "chosen": record.chosen, "observed": record.observed}
+                {
+                    "id": record.id,
+                    "kind": record.kind,
+                    "chosen": record.chosen,
+                    "chosen_names": record.members,
+                    "observed": record.observed,
+                }
                 for record in self.engine.active()
             ],
             "progress": self.progress,

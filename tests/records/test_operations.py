@@ -114,7 +114,7 @@ def test_a_damaged_file_is_named_with_its_offset(tmp_path: Path) -> None:
     log.complete(log.invoke(1, "put", "k", "v"), OK)
     log.close()
     path.write_bytes(path.read_bytes() + b"\x93\x09\x09\x09")
-    with pytest.raises(HistoryError, match=r"a\.msgpack: damaged at byte \d+"):
+    with pytest.raises(HistoryError, match=r"a\.msgpack is damaged at byte \d+"):
         list(read_operations(tmp_path))
 
 
@@ -148,7 +148,7 @@ def _changed(record: list[object], place: int, value: object) -> list[object]:
 def test_a_record_that_is_no_operation_is_refused_with_file_and_place(tmp_path: Path, records: list[object]) -> None:
     header = msgpack.packb(["swarmproof-operations", 1, "p", 0, 0])
     (tmp_path / "a.msgpack").write_bytes(header + b"".join(map(msgpack.packb, records)))
-    with pytest.raises(HistoryError, match=r"a\.msgpack: damaged at byte \d+: ."):
+    with pytest.raises(HistoryError, match=r"a\.msgpack is damaged at byte \d+: ."):
         list(read_operations(tmp_path))
 
 

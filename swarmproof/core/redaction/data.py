@@ -31,7 +31,9 @@ from swarmproof.core.redaction.patterns import (
 from swarmproof.core.redaction.settings import find_settings, is_reference, looks_generated
 
 #: Fields that programs compare. They stay even if a password has the same text.
-_IDENTIFIERS: Final = frozenset({"kind", "name", "target", "chosen", "verdict", "claims", "workload", "role", "rate"})
+_IDENTIFIERS: Final = frozenset(
+    {"kind", "name", "target", "chosen", "chosen_names", "verdict", "claims", "workload", "role", "rate"}
+)
 #: Tables whose keys the user chooses. Elsewhere a number is a measurement, even of a request named "token".
 _SETTINGS: Final = frozenset({"options", "settings", "env"})
 _ADDRESSES: Final = ("-h", "host", "hosts", "url", "uri", "dsn", "address", "sentinels")

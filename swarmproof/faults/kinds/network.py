@@ -182,7 +182,7 @@ class Partition(_Cut):
 
     def _silenced(self, injection: Injection) -> list[tuple[str, str]]:
         members, everybody = _sides(injection)
-        if injection.choice.why.startswith("bridge"):
+        if injection.selector == "bridge":
             (bridge,) = members
             others = [name for name in everybody if name != bridge]
             injection.rng.shuffle(others)

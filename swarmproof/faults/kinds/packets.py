@@ -115,7 +115,7 @@ class PacketEffect:
         if member.process.state is not State.RUNNING:
             return True
         if self._leader is None:  # a split selects sides, and the node may be on that of an unknown leader
-            return self._injection.choice.why.startswith("halves")
+            return self._injection.selector == "halves"
         # Followers and clients may talk only to the leader. If that is selected too, its packets are the evidence.
         with_leader = any(one.name == self._leader for one in self._injection.members)
         return with_leader and not any(self._leader in route for route in self._routes_of(member.name))

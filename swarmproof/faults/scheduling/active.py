@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import Fault, Injection, NoEffect, Unreached
+from swarmproof.faults.fault import EndedEarly, Fault, Injection, NoEffect, Unreached
 from swarmproof.faults.kinds.commands import DIES_WITHIN_S
 from swarmproof.faults.kinds.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
 from swarmproof.faults.kinds.sources import FROM
@@ -50,6 +50,8 @@ class ActiveFault:
     ) -> None:
         self.record = record
         record.is_deadly = fault.is_deadly
+        settings = (word for toxic in injection.toxics for word in toxic.split())  # as in the plan: up:latency=5ms
+        record.toxic_names = [setting.partition("=")[0].rpartition(":")[2] for setting in settings]
         self.choice = injection.choice
         self.effect_seen = threading.Event()  # or given up
         self.done = threading.Event()
@@ -97,6 +99,7 @@ class ActiveFault:
             self._wait_for_heal_time()
         except (Exception, SystemExit) as error:  # even after a bug in the fault, it must be healed
             self.record.took_effect &= not isinstance(error, Unreached)
+            self.record.ended_early = isinstance(error, EndedEarly)
             self.record.error = _message(self.record.kind, error)
             self._say(f"{self._describe()}: {self.record.error}")
         finally:
@@ -146,7 +149,8 @@ class ActiveFault:
 
     def _inject(self) -> None:
         record, members = self.record, self.choice.members
-        record.chosen = ", ".join(member.name for member in members) or record.target
+        record.chosen_names = [member.name for member in members] or [record.target]
+        record.chosen = ", ".join(record.chosen_names)
         self.fault.before_injection(self._injection)
         record.deploy = self._injection.deploy
         missed = self.fault.await_moment(members)

@@ -8,7 +8,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.consistency import beside_keys
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped
+from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Check, Examined, grouped
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.invariants import BLIND, HELD, UNTESTED_INVARIANTS, VIOLATED, WORKER_ONLY_STATE
@@ -26,6 +26,7 @@ _NO_WRITE: Final = re.compile(
 
 def checks(case: Case) -> list[Check]:
     found = [_check(entry, lacked_setup=case.without_setup_ns is not None) for entry in case.info.invariants]
+    found = [replace(check, family=INVARIANT) for check in found]
     stalled = _stalled_ledgers(case) if any(check.verdict == VALID for check in found) else []
     return [_with_load(check, case, stalled) if check.verdict == VALID else check for check in found]
 

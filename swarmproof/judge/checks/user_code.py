@@ -40,7 +40,7 @@ def check(case: Case) -> Check | None:
         observed = list(_observations(place, what, is_in_doubt=place in doubts))
         observations += observed
         explanations = [(accounting.explanation(one), one.count) for one in observed]
-        excused += sum(count for why, count in explanations if why.startswith("the fault"))
+        excused += sum(seen.count for seen in observed if accounting.fault_behind(seen))
         if unexplained := sum(count for why, count in explanations if not why):
             found.append((place, what, unexplained))
     found.sort(key=lambda item: (not item[0].is_check, -item[2], item[0]))

@@ -55,7 +55,8 @@ def merged(own: Check, found: Check) -> Check:
 
 
 def _without_losses(own: Check, undecided: Check) -> Check:
-    return replace(own, not_checked=(*own.not_checked, f"lost writes ({undecided.reason})"))
+    evidence = own.evidence | {"losses_undecided": True}
+    return replace(own, evidence=evidence, not_checked=(*own.not_checked, f"lost writes ({undecided.reason})"))
 
 
 def _without_final_reads(events: Sequence[Event], nodes: Collection[int]) -> Sequence[Event]:

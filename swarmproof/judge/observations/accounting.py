@@ -1,7 +1,6 @@
 """Accounts for every observation of a run: a fault or a tolerance explains it, or it decides, or it is noted."""
 
 import contextlib
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
@@ -22,7 +21,6 @@ _WORST_FIRST: Final = (INVALID, UNKNOWN, NOTED, EXPLAINED)
 #: A reason names so many observations; verdict.json has so many of each check.
 _NAMED: Final = 3
 _KEPT: Final = 100
-_NAME: Final = r"[\w.-]+"
 
 
 class Accounting:
@@ -69,22 +67,30 @@ class Accounting:
         """Of the faults whose window has that time: the latest that began before it, preferably on that service."""
         members = (member.name for one in self._case.info.targets if one.name == subject for member in one.members)
         names = {*self._services_of(subject), *members}
+        on_subject = {FaultPeriod.of(fault) for fault in self._case.faults if names & {*fault.members, fault.target}}
 
         def rank(fault: FaultPeriod) -> tuple[bool, bool, int]:
             has_begun = fault.requested_ns <= at_ns or at_ns % NS_PER_S == 0  # only its second is known
-            return has_begun, not names.isdisjoint(re.findall(_NAME, fault.title)[1:]), fault.requested_ns
+            return has_begun, fault in on_subject, fault.requested_ns
 
         return max((one for one in faults if (window := self._window_of(one))[0] <= at_ns <= window[1]), key=rank)
 
-    def explanation(self, observation: Observation) -> str:
-        """Return what explains an observation, such as "the fault kill db"; "" if nothing does."""
+    def fault_behind(self, observation: Observation) -> FaultPeriod | None:
+        """Return the fault that explains an observation, if one does."""
         rule, from_ns = RULES.get(observation.kind, DEFAULT_RULE), observation.from_ns
         if rule.by_fault and from_ns is not None:
             to_ns = from_ns if observation.to_ns is None else observation.to_ns
             faults = self._possible_causes(observation, rule, from_ns)
             windows = self.windows if faults is self._case.fault_periods else self._windows_of(faults)
             if any(begin <= from_ns <= end and to_ns <= end for begin, end, _ in windows):
-                return f"the fault {self._likeliest(faults, observation.subject, from_ns).title}"
+                return self._likeliest(faults, observation.subject, from_ns)
+        return None
+
+    def explanation(self, observation: Observation) -> str:
+        """Return what explains an observation, such as "the fault kill db"; "" if nothing does."""
+        if fault := self.fault_behind(observation):
+            return f"the fault {fault.title}"
+        rule = RULES.get(observation.kind, DEFAULT_RULE)
         for tolerance in self.tolerances:
             if tolerance.name in rule.tolerances and tolerance.subject in (None, observation.subject):
                 return f"the tolerance {tolerance}"

@@ -59,7 +59,7 @@ class Clients:
 
     def is_elsewhere(self, fault: FaultRecord) -> bool:
         """Whether it hit only `other_clusters`."""
-        return self._other_nodes.issuperset(fault.chosen.split(", "))
+        return bool(fault.members) and self._other_nodes.issuperset(fault.members)
 
     def is_behind_a_service(self, fault: FaultRecord) -> bool:
         """Whether the users address another target, and so reach what it hit only through that."""
@@ -74,7 +74,7 @@ class Clients:
 
     def hit_all_behind(self, fault: FaultRecord, addresses: Iterable[str]) -> bool:
         """Whether it hit every member of a target that has the port of one of these addresses."""
-        chosen, ports = set(fault.chosen.split(", ")), _ports(",".join(addresses))
+        chosen, ports = set(fault.members), _ports(",".join(addresses))
         return any(target.members <= chosen and target.ports & ports for target in self._targets)
 
     def misses(self, fault: FaultRecord) -> bool:

@@ -314,7 +314,7 @@ def only_slows(fault: FaultRecord) -> bool:
     """Whether a fault is meant to delay requests, and caused no election."""
     if fault.figures.get("new_leader_s") is not None:
         return False
-    toxics = {part.partition("=")[0].rpartition(":")[2] for part in fault.how.split()} - {"from"}
+    toxics = set(fault.toxics)
     return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
 
 

@@ -31,7 +31,7 @@ def doubts(
         if _had_effect(impact, impacts):
             continue
         for target in targets:
-            hit = [one.name for one in target.members if one.name in impact.fault.chosen.split(", ")]
+            hit = [one.name for one in target.members if one.name in impact.fault.members]
             is_partial = len(hit) < len(target.members) or target.name in shared
             if target.uneven_load is None or not (hit and is_partial):
                 continue

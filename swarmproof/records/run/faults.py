@@ -5,6 +5,7 @@ from dataclasses import asdict, dataclass, field, fields
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact_data
+from swarmproof.records.run import old_texts
 from swarmproof.records.run.deploys import Deploy
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.records.storage.appending import append_text
@@ -58,6 +59,21 @@ class FaultRecord:
     not_recovered: list[str] = field(default_factory=list)
     is_deadly: bool = False
     deploy: Deploy | None = None
+    #: Read these as `members` and `toxics`, because older runs lack them.
+    chosen_names: list[str] = field(default_factory=list)
+    toxic_names: list[str] = field(default_factory=list)
+    #: The load ended before the fault had run its course.
+    ended_early: bool = False
+
+    @property
+    def members(self) -> list[str]:
+        """The names of the nodes that were chosen."""
+        return self.chosen_names or old_texts.chosen_names(self.chosen)
+
+    @property
+    def toxics(self) -> list[str]:
+        """The names of a link fault's toxics, without directions and values."""
+        return self.toxic_names or (old_texts.toxic_names(self.how) if self.kind == "link" else [])
 
     @property
     def error_line(self) -> str:
@@ -124,13 +140,13 @@ def _record_in(line: str) -> FaultRecord | None:
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)
     times = (record.id, record.requested_ns, record.effect_ns, record.healed_ns)
     tables = (record.before, record.after, record.figures)
-    flags = (record.took_effect, record.was_checked, record.is_deadly)
+    flags = (record.took_effect, record.was_checked, record.is_deadly, record.ended_early)
+    lists = (record.not_recovered, record.chosen_names, record.toxic_names)
     numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))
     fit = (
         all(isinstance(text, str) for text in texts)
         and all(isinstance(time, int) for time in times if time is not None)
-        and isinstance(record.not_recovered, list)
-        and all(isinstance(name, str) for name in record.not_recovered)
+        and all(isinstance(names, list) and all(isinstance(name, str) for name in names) for names in lists)
         and all(isinstance(flag, bool) for flag in flags)
         and all(isinstance(table, dict) for table in tables)
         and all(isinstance(number, int | float) for number in numbers if number is not None)

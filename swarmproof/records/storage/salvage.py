@@ -47,7 +47,7 @@ def salvaging(run: object, path: Path, *errors: type[Exception]) -> Iterator[Non
         problem = str(error).removeprefix(str(path)).lstrip(": ")
         if isinstance(error, OSError):
             problem = f"cannot be read: {error.strerror or error}"
-        note_damage(run, path, f"is {problem}" if problem.startswith("damaged") else problem)
+        note_damage(run, path, problem)
 
 
 def files_in(run: object, folder: Path, pattern: str) -> list[Path]:

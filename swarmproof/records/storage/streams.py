@@ -67,7 +67,7 @@ def read_stream(path: Path, magic: str, version: int) -> Iterator[tuple[str, Ite
         except (LookupError, TypeError, ValueError, msgpack.UnpackException) as error:
             known = {KeyError: f"operation {error} was never invoked", TypeError: "a field of the wrong type"}
             why = known.get(type(error), str(error) or type(error).__name__)
-            raise HistoryError(f"{path}: damaged at byte {records.tell()}: {why}") from error
+            raise HistoryError(f"{path} is damaged at byte {records.tell()}: {why}") from error
 
 
 def note_cut_record(run: object, path: Path) -> None:

@@ -162,7 +162,7 @@ def _why_unproven(run: Contents) -> str:
     """Return why no figure of this run can pass, or "". A plain load test has no verdict, and needs none."""
     result = run.result
     if result.exit_code not in (None, EXIT_VALID, EXIT_THRESHOLD):
-        return f"the run is {result.headline}: {result.reason.partition('; ')[0]}"
+        return f"the run is {result.headline}: {result.short_reason}"
     return "the run has not finished" if run.is_unfinished else ""
 
 

@@ -98,7 +98,7 @@ def closing_lines(result: Result, clients: str = "") -> list[Line]:
     if len(observed) > _OBSERVED_LINES:
         observed[_OBSERVED_LINES - 1 :] = [and_more(len(observed) - _OBSERVED_LINES + 1, after="; see the report")]
     return [
-        _headline(result, result.reason.partition("; ")[0]),
+        _headline(result, result.short_reason),
         *([("", labelled("clients", clients))] if clients else []),
         ("", labelled("lost", result.lost)),
         *[("yellow", labelled("observed", text)) for text in observed],

@@ -41,7 +41,7 @@ def _cells(name: str, usage: ServiceUsage) -> list[str]:
 def fault_logs(run: RunDirectory, fault: FaultRecord, start_ns: int) -> list[dict[str, Any]]:
     """Per service, the fault's targets first: `parts` are pairs of a title and text. Errors: ValueError."""
     logs = []
-    targets = fault.chosen.split(", ")
+    targets = fault.members
     for one in sorted(read_excerpts(run, fault.id), key=lambda one: (one.service not in targets, not one.during)):
         parts = {"Before the fault": one.before, "During the fault": one.during, "After healing": one.after}
         logs.append(

@@ -139,6 +139,7 @@ def result(exit_code: int, contents: Contents) -> RunResult:
         reason=redact(result.reason),
         checks=TypeAdapter(dict[str, CheckResult]).validate_python(by_name(contents.checks)),
         not_checked=result.not_checked,
+        has_claims=result.has_claims,
         operations=contents.verdict.get("operations", 0),
         services={
             name: ServiceStats(

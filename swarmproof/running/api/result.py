@@ -168,6 +168,8 @@ class RunResult:
     unplanned_outages: tuple[dict[str, Any], ...] = ()
     #: The script's metrics and groups, and the built-in ones, by name.
     metrics: dict[str, MetricStats] = field(default_factory=dict)
+    #: Whether the run has a ledger, a store, an invariant or a threshold.
+    has_claims: bool = True
 
     @property
     def ok(self) -> bool:

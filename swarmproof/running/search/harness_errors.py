@@ -9,6 +9,7 @@ from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.running.search.trial import Trial
 
+#: The C library's messages. A service that fails on a full disk gives no errno, only this in its quoted log.
 _NO_SPACE: Final = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.listing import first_clause
 from swarmproof.judge.observations.rules import NOTED
-from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
 from swarmproof.running.api.result import RunResult
@@ -55,11 +55,15 @@ class Trial:
     @property
     def claims_nothing(self) -> bool:
         """Whether it passed without a ledger, an invariant or a threshold."""
-        return self.exit_code == EXIT_VALID and NOTHING_CLAIMED in self.reason
+        return self.exit_code == EXIT_VALID and self.result is not None and not self.result.has_claims
 
     @property
     def reason(self) -> str:
         return self.result.reason if self.result is not None else self.error
+
+    @property
+    def short_reason(self) -> str:
+        return first_clause(self.reason)
 
     @property
     def link(self) -> str | None:

@@ -42,6 +42,8 @@ _ROUTINE: Final = re.compile(
 )
 #: Exit codes after SIGINT or SIGTERM, and Celery's for a recycled worker.
 _PLANNED_CODES: Final = frozenset({15, 130, 143, 155, 241})
+#: SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGKILL and SIGSEGV on Linux.
+_FATAL_SIGNALS: Final = frozenset({4, 6, 7, 8, 9, 11})
 # How gunicorn, nginx, Celery, PostgreSQL, PHP-FPM and Tornado report a crash, in a line with the child's process id.
 _FATAL_SIGNAL: Final = re.compile(rb"\b(signal (4|6|7|8|9|11)|SIG(ILL|ABRT|BUS|FPE|KILL|SEGV))\b")
 _ERROR_CODE: Final = re.compile(rb"\bexit(?:ed with '?(?:exit)?)? ?(?:code|status) ([1-9]\d{0,2})\b")
@@ -227,9 +229,17 @@ class ChildWatch:
 
 
 def crash_of(child: Child, lines: list[bytes]) -> str:
-    """Return how the child crashed, such as "exited with code 1"; "" if nothing shows that it did."""
+    """Return how the child crashed, such as "exited with code 1"; "" if nothing shows that it did.
+
+    The log counts only where the kernel has no status, which before Linux 6.15 is for a child that is reaped at once.
+    Without it, a pool that has lost a crashed worker for good would pass for one that shrinks. It can lead to UNKNOWN
+    at worst, and only for a child that the kernel shows to be gone and not replaced.
+    """
     if (status := child.wait_status) is not None:
-        lines = [b"%d signal %d exit code %d" % (child.process.pid, status & 0x7F, status >> 8)]  # see wait(2)
+        number, code = status & 0x7F, status >> 8  # see wait(2)
+        if number in _FATAL_SIGNALS:
+            return f"was killed by signal {number}"
+        return f"exited with code {code}" if code and code not in _PLANNED_CODES and not child.is_routine else ""
     for line in filter(re.compile(rb"\b%d\b" % child.process.pid).search, lines):
         if found := _FATAL_SIGNAL.search(line):
             return f"was killed by {found[0].decode()}"

@@ -4,7 +4,7 @@ import time
 from collections.abc import Sequence
 from typing import Final, cast
 
-from swarmproof.faults.fault import ENDED_EARLY, Fault, Injection, NoEffect, names_of
+from swarmproof.faults.fault import EndedEarly, Fault, Injection, NoEffect, names_of
 from swarmproof.faults.recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.records.periods import show_s
 from swarmproof.systems.kubernetes.member import PodMember
@@ -56,7 +56,10 @@ class Delete(Fault):
             injection.report(f"{old.name} {old.describe_end()}, and {then}")
         if injection.healing.is_set():
             grace_s = max(old.grace_s for old in _removed(injection).values())
-            raise NoEffect(f"{ENDED_EARLY} before the replacement was complete; the grace period is {grace_s:g} s")
+            raise EndedEarly(
+                "the load ended, or the fault was healed, before the replacement was complete; "
+                f"the grace period is {grace_s:g} s"
+            )
 
     def heal_one(self, injection: Injection, member: Member) -> None:
         """If it could not remove all its pods, the others must still be back for the final reads."""

@@ -6,6 +6,7 @@ from typing import Final
 
 from swarmproof.faults.kinds.deploy_options import version_of
 from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.selection import split_target
 from swarmproof.faults.variants import Variant
 from swarmproof.systems.kubernetes.agent import container, needs
 from swarmproof.systems.kubernetes.agent.signals import Kill, Pause
@@ -49,7 +50,7 @@ class _Rollout(PodFault):
         """Errors: TargetError if the workload cannot be rolled out."""
         name = use.targets[0]
         try:
-            if use.what.split()[1] not in (name, "all"):
+            if split_target(use.selector)[0] not in (name, "all"):
                 raise TargetError(f"a rollout replaces all pods; name the workload {name}")
             return rollout.permissions_for(definition, name, version_of(use.options))
         except TargetError as error:

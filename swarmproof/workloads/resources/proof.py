@@ -84,6 +84,8 @@ class ResourceProof:
     requests: int = 0
     #: The paths of the objects that could not be deleted.
     left_behind: list[str] = field(default_factory=list)
+    #: The status of each field's latest update.
+    update_statuses: dict[str, int] = field(default_factory=dict)
 
     @property
     def ok(self) -> bool:
@@ -301,6 +303,7 @@ class _Prover:
         before = subject.read.document
         value = other_value(value_at(before, name))
         reply = self._update(subject, name, value, if_match)
+        self.result.update_statuses[name] = reply.status
         if 400 <= reply.status < 500:
             return str(reply)
         read = self._objects.read(subject.path, lambda one: value_at(one.document, name) == value)

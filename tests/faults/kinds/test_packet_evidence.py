@@ -24,7 +24,7 @@ from swarmproof.targets.runtime.node import State
 def test_each_selected_node_needs_evidence(others, leader, down, busy, unconfirmed):
     members = [Fake(name=name, process=Fake(state=State.PAUSED if name in down else State.RUNNING)) for name in "ab"]
     cluster = leader and Fake(leader=lambda: Fake(node=leader), member_of=lambda node: Fake(name=node))
-    injection = Fake(owner=1, members=members, choice=Fake(cluster=cluster, why=""))
+    injection = Fake(owner=1, members=members, selector="all", choice=Fake(cluster=cluster, why=""))
     network = Fake(counts=lambda _: {Route(*pair): PacketCounts(dropped=9) for pair in busy.split()})
     effect = PacketEffect(injection, network, dict.fromkeys(routes_between(members, others), Impairment(1.0)), "cut")
     assert [member.name for member in effect.unconfirmed()] == list(unconfirmed)

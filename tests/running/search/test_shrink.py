@@ -117,6 +117,7 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
             observations=(),
             not_checked=(),
             total=SimpleNamespace(failed=0, unknown=0),
+            has_claims=True,
             output="",
         )
 

@@ -23,6 +23,7 @@ def trial_in(folder, number, code, reason="", checks=(), *, observations=()):
         exit_code=code,
         verdict=VERDICTS[code],
         reason=reason,
+        has_claims=reason != NOTHING_CLAIMED,
         checks=dict(enumerate(checks)),
         outages=(),
         total=SimpleNamespace(failed=0, unknown=0),

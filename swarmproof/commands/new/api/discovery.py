@@ -29,8 +29,6 @@ _MAX_ANCESTORS: Final = 8
 _ID_NAMES: Final = ("id", "number", "iid", "uid", "uuid", "pk", "name", "key", "slug", "login", "username", "index")
 _ID_VALUE: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:~-]{0,199}")
 _REPAIRABLE: Final = (400, 409, 422, 500)
-#: How the proof quotes an update that failed for a reason of the server's.
-_SERVER_ERROR: Final = re.compile(r"(PATCH|PUT) \S+ returned (5\d\d|429)\b")
 
 
 class Made(NamedTuple):
@@ -53,7 +51,8 @@ class Found:
     @property
     def failing_fields(self) -> list[str]:
         """Those whose update got a server error. That may be the very defect, so the load sends them all the same."""
-        return [name for name, why in self.proof.dropped.items() if _SERVER_ERROR.match(why)]
+        failed = {name for name, status in self.proof.update_statuses.items() if status >= 500 or status == 429}
+        return [name for name in self.proof.dropped if name in failed and name not in self.proof.moving]
 
     @property
     def doubtful_fields(self) -> list[str]:

@@ -126,7 +126,7 @@ def _traffic_of_new(case: Case, fault: FaultRecord, deploy: Deploy, end_ns: int)
     flows = case.traffic.flows if case.traffic else []
     is_server = any(flow.sent and reach.member_at(flow.address) in members for flow in flows)
     best, is_certain = Reached.NO, reach.traffic.overflow_ns < fault.requested_ns and is_server
-    for run in (one for one in deploy.instances if one.is_new and one.name in fault.chosen.split(", ")):
+    for run in (one for one in deploy.instances if one.is_new and one.name in fault.members):
         if run.name not in members:
             is_certain = False
             continue

@@ -79,7 +79,7 @@ def check(case: Case) -> Check:
         if gap:
             gaps.append(f"{_title(case, fault)} {gap}")
         if fault.took_effect and fault.error:  # the system that was judged was not whole
-            detail["error"] = fault.error
+            detail |= {"error": fault.error, "ended_early": fault.ended_early}
             text = f"{_title(case, fault)} was not healed as planned: {fault.error_line}"
             unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
@@ -108,7 +108,7 @@ def check(case: Case) -> Check:
     verdict, reason = VALID, f"{effective} of {len(faults)} faults took effect{words}"
     if gaps:
         verdict, reason, evidence["gaps"] = UNKNOWN, some_clauses(gaps, GAPS_SHOWN), gaps
-    nodes = tuple(sorted({name for fault in faults if fault.chosen for name in fault.chosen.split(", ")}))
+    nodes = tuple(sorted({name for fault in faults for name in fault.members}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)
     return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(unhealed))

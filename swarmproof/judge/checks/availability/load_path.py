@@ -21,7 +21,7 @@ def period_of(case: Case) -> Period | None:
 
 
 def hit_members(case: Case) -> set[str]:
-    return {name for fault in case.faults if fault.took_effect for name in fault.chosen.split(", ")}
+    return {name for fault in case.faults if fault.took_effect for name in fault.members}
 
 
 def reach_of(case: Case) -> Reach | None:

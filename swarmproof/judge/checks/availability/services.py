@@ -4,7 +4,7 @@ The supervisor records exits, restarts and failed health checks. Those that outl
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from itertools import pairwise
 from typing import Final
 
@@ -13,6 +13,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import NOTED, RULES
 from swarmproof.judge.verdict import VALID, Check
+from swarmproof.records.run import old_texts
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import (
     CHANGED_WORKLOAD,
@@ -38,7 +39,14 @@ _WITHOUT_DEADLINE: Final = frozenset({*OF_CHILDREN, CHANGED_WORKLOAD, REMOVED_PO
 #: The kinds of `Case.observations` that this check accounts for.
 KINDS: Final = frozenset({RESTART, EXIT, UNHEALTHY, UNHEALTHY_AT_END, FAILED_HARNESS, *_WITHOUT_DEADLINE})
 
-_TOO_EARLY: Final = ", and the load ended before the recovery deadline"
+
+class _BeforeDeadline(Observation):
+    """A longer load would have shown whether the service recovers."""
+
+    @classmethod
+    def of(cls, observation: Observation) -> Observation:
+        text = f"{observation.text}, and the load ended before the recovery deadline"
+        return cls(**asdict(observation) | {"text": text})
 
 
 def check(case: Case) -> Check | None:
@@ -52,8 +60,8 @@ def check(case: Case) -> Check | None:
     found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
     if not found:
         return None
-    open_texts = [one.text for one in found if _decides(one) and not accounting.explanation(one)]
-    evidence = {"ended_before_deadline": bool(open_texts) and all(text.endswith(_TOO_EARLY) for text in open_texts)}
+    deciding = [one for one in found if _decides(one) and not accounting.explanation(one)]
+    evidence = {"ended_before_deadline": set(map(type, deciding)) == {_BeforeDeadline}}
     reason = "no service was down or unhealthy without an explanation"
     return Check(NAME, VALID, reason, evidence, observations=tuple(found))
 
@@ -69,7 +77,8 @@ def _unreplaced_children(case: Case) -> Iterator[Observation]:
         name, killed_ns, late_s = fault.chosen, fault.requested_ns, fault.figures.get("replaced_s")
         if (waited_s := fault.figures.get("unreplaced_s")) is not None:
             text = f"{name} had not replaced its killed child after {waited_s:.1f} s"
-            yield Observation(UNREPLACED_CHILD, name, text + (_TOO_EARLY if waited_s < within_s else ""), killed_ns)
+            unreplaced = Observation(UNREPLACED_CHILD, name, text, killed_ns)
+            yield _BeforeDeadline.of(unreplaced) if waited_s < within_s else unreplaced
         elif late_s is not None and late_s > within_s:
             others = [
                 one for one in case.faults if one is not fault and one.requested_ns < killed_ns + late_s * NS_PER_S
@@ -91,8 +100,8 @@ def _as_tolerated(case: Case, accounting: Accounting, observation: Observation) 
 
 def _deaths_without_observation(case: Case, found: Sequence[Observation]) -> list[Observation]:
     """Older runs have only a sentence for each exit, without its time."""
-    known = {one.text.partition(" ")[0] for one in found if one.kind in (RESTART, EXIT, FAILED_HARNESS)}
-    deaths = [(death.partition(" ")[0], death) for death in case.info.unexpected_deaths or ()]
+    known = {old_texts.service_that_died(one.text) for one in found if one.kind in (RESTART, EXIT, FAILED_HARNESS)}
+    deaths = [(old_texts.service_that_died(death), death) for death in case.info.unexpected_deaths or ()]
     return [Observation(EXIT, name, in_one_line(death)) for name, death in deaths if name not in known]
 
 
@@ -116,7 +125,7 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
     elif is_lasting and not is_in_fault:
         what = f"did not recover within {within_s:g} s"
     elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
-        return replace(observation, text=f"{observation.text}{_TOO_EARLY}")
+        return _BeforeDeadline.of(observation)
     elif observation.kind == RESTART and not is_in_fault:
         hint = f"outside the faults, which restarts{{{observation.subject}}} in `tolerate` would allow"
         return replace(observation, text=f"{observation.text} {hint}")

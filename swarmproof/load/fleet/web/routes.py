@@ -23,6 +23,7 @@ from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
+from swarmproof.records.run import old_texts
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
@@ -240,7 +241,7 @@ def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None
     nodes = {row.get("name") for row in status.nodes if row.get("cluster") and cluster in (None, row["cluster"])}
     for fault in status.active:
         known = CATALOGUE.get(str(fault.get("kind")))
-        victims = str(fault.get("chosen")).split(", ")
+        victims = fault.get("chosen_names") or old_texts.chosen_names(str(fault.get("chosen")))
         # A cluster's roles may be out of date while one of its nodes is unresponsive.
         in_doubt = selector in CLUSTER_SELECTORS and not nodes.isdisjoint(victims)
         if known is not None and known.silences and (in_doubt or normal_target(target) in victims):

@@ -109,6 +109,10 @@ class WorkerJob:
             time.sleep(_POLL_S)
         return reason
 
+    def why_stopped(self, pod: str) -> str:
+        """The same, but "" for a container that has exited by itself."""
+        return status.why_stopped(self._watch.pods()[pod]) if self._watch and self.why_ended(pod) else ""
+
     def close(self) -> None:
         """End the workers and remove the Job. It can be called again."""
         self.gateway.close()

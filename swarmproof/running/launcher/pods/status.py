@@ -74,6 +74,12 @@ def is_running(pod: Object) -> bool:
 
 def why_ended(pod: Object) -> str:
     """Why the worker's container has ended or is about to, as a predicate; "" if it is not."""
+    ended = _state(pod, "terminated")
+    return why_stopped(pod) or (f"ended with code {ended.get('exitCode')} ({_explained(ended)})" if ended else "")
+
+
+def why_stopped(pod: Object) -> str:
+    """Why Kubernetes has ended the container or is about to; "" if it runs, or has exited by itself."""
     ended, status = _state(pod, "terminated"), pod.get("status", {})
     if ended.get("reason") == "OOMKilled":
         return "ran out of memory (OOMKilled); raise `memory` in [load.kubernetes]"
@@ -81,9 +87,7 @@ def why_ended(pod: Object) -> str:
         return f"was evicted ({_explained(disruption)})"
     if status.get("phase") == "Failed" and status.get("reason"):
         return f"was ended by its node ({_explained(status)})"
-    if pod["metadata"].get("deletionTimestamp"):
-        return "was deleted"
-    return f"ended with code {ended.get('exitCode')} ({_explained(ended)})" if ended else ""
+    return "was deleted" if pod["metadata"].get("deletionTimestamp") else ""
 
 
 def why_hopeless(pod: Object) -> str:

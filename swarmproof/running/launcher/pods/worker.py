@@ -91,9 +91,8 @@ class PodWorker:
         self.exit_code = code
         if code in (None, -signal.SIGKILL) and not self._is_stopping:
             self._session.close()  # Kubernetes reports an OOM kill only when the container has ended
-            reason = self._job.why_ended(self.pod)
             # A container that has merely ended did so because of the lost connection or worker.
-            self._pod_reason = "" if reason.startswith("ended") else reason
+            self._pod_reason = self._job.why_stopped(self.pod)
         try:
             self._on_end(self)
         finally:

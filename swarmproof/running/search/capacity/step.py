@@ -153,7 +153,7 @@ def _read_verdict(step: Step, contents: Contents) -> None:
     trial = step.trial
     deaths = contents.info.unexpected_deaths
     if trial.exit_code == EXIT_INVALID:
-        step.breaches.insert(0, Breach("correctness", f"INVALID: {trial.reason.partition('; ')[0]}"))
+        step.breaches.insert(0, Breach("correctness", f"INVALID: {trial.short_reason}"))
     elif deaths and trial.exit_code in (EXIT_UNKNOWN, EXIT_HARNESS):  # otherwise a fault or a tolerance explains them
         step.breaches.insert(0, Breach("a service crashed", deaths[0].partition("\n")[0].removesuffix(":")))
     elif step.generator and step.breaches:

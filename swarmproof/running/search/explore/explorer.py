@@ -8,7 +8,6 @@ from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import ENDED_EARLY
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
@@ -199,6 +198,5 @@ def _ended_too_early(trial: Trial) -> bool:
         return True
     evidence = trial.result.checks["faults"].evidence
     return any(
-        not one["chosen"] or one["kind"].startswith("rolling") or one.get("error", "").startswith(ENDED_EARLY)
-        for one in evidence["faults"]
+        not one["chosen"] or one["kind"].startswith("rolling") or one.get("ended_early") for one in evidence["faults"]
     )

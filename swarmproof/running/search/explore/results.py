@@ -68,7 +68,7 @@ def _lead(explorer: Explorer, tried: list[Experiment]) -> str:
         others = f", but {doubtful} of them did not pass" if doubtful else ""
         return f"no violation under {some(len(tried), 'fault')}{others}"
     first = min(invalid, key=lambda one: one.worst.number)
-    violation = first.worst.reason.partition("; ")[0]
+    violation = first.worst.short_reason
     return f"{len(invalid)} of {some(len(tried), 'fault')} caused a violation; first {first.worst.label}: {violation}"
 
 

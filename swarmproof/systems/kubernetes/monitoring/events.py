@@ -33,6 +33,7 @@ class Events:
         self._warnings: dict[str, Observation] = {}
         #: For the warnings about a pod, its uid. The pods of a StatefulSet reuse their names.
         self._pods: dict[str, str] = {}
+        self._reasons: dict[str, str] = {}
 
     def note_warning(self, event: Object, subject: str) -> None:
         """A repeated event is an update of the same object."""
@@ -43,8 +44,10 @@ class Events:
         if len(self._warnings) >= _MAX_WARNINGS:
             del self._warnings[oldest := next(iter(self._warnings))]
             self._pods.pop(oldest, None)
+            del self._reasons[oldest]
         if (about := event.get("involvedObject", {})).get("kind") == "Pod" and subject:
             self._pods[key] = about.get("uid", "")
+        self._reasons[key] = str(event.get("reason"))
         self._warnings[key] = Observation(KUBERNETES_WARNING, subject, describe(event), now_ns, now_ns)
 
     def warnings_about(self, subject: str, pods: Sequence[Pod] = (), since_ns: int = 0) -> list[str]:
@@ -54,12 +57,12 @@ class Events:
         """
         from_ns = {"": since_ns} | {pod.uid: max(pod.ready_ns, since_ns) for pod in pods}
         found = [
-            one
+            (self._reasons.get(key), one)
             for key, one in self._warnings.copy().items()
             if one.subject in (subject, "") and (one.to_ns or 0) >= from_ns.get(self._pods.get(key, ""), math.inf)
         ]
-        found.sort(key=lambda one: one.to_ns or 0)
-        return list({one.text.split()[1]: one.text for one in found}.values())[-_SHOWN:]
+        found.sort(key=lambda pair: pair[1].to_ns or 0)
+        return list({reason: warning.text for reason, warning in found}.values())[-_SHOWN:]
 
     def observations(self, from_ns: int, to_ns: int) -> list[Observation]:
         return [

@@ -1,0 +1,28 @@
+"""Recovers the facts that releases up to 0.2.0 stored only as part of a text."""
+
+from collections.abc import Mapping
+from typing import Any
+
+
+def chosen_names(chosen: str) -> list[str]:
+    """Return the names in a fault's `n1, n2`."""
+    return chosen.split(", ") if chosen else []
+
+
+def toxic_names(how: str) -> list[str]:
+    """Return the toxics in a link fault's `up:latency=50ms from=web`."""
+    names = (part.partition("=")[0].rpartition(":")[2] for part in how.split())
+    return [name for name in names if name != "from"]
+
+
+def service_that_died(death: str) -> str:
+    """Return the subject of a sentence in `unexpected_deaths`."""
+    return death.partition(" ")[0]
+
+
+def is_invariant(check_name: str) -> bool:
+    return check_name.startswith("invariant ")
+
+
+def has_claims(verdict: Mapping[str, Any]) -> bool:
+    return "nothing was claimed" not in str(verdict.get("summary"))
