@@ -114,6 +114,10 @@ class Transactions:
         return self.elements[number] if number >= 0 else self.strangers[-1 - number]
 
 
+#: A pass of the collector over fewer new objects takes no noticeable time.
+_MANY_OBJECTS: Final = 100_000
+
+
 @contextmanager
 def without_gc() -> Iterator[None]:
     """The collector's passes over millions of live objects would double the time of a check."""
@@ -123,6 +127,9 @@ def without_gc() -> Iterator[None]:
         yield
     finally:
         if was_enabled:
+            if gc.get_count()[0] > _MANY_OBJECTS and not gc.get_freeze_count():
+                gc.freeze()  # this pair moves them to the oldest generation without a pass
+                gc.unfreeze()
             gc.enable()
 
 

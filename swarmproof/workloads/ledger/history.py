@@ -120,6 +120,11 @@ class Writes:
     def trace(self, row: int) -> BlockTrace:
         return trace_of(self.requests[row])
 
+    def as_step(self, row: int) -> Step:
+        ref, times = self.refs[row], (self.call_ns[row], self.return_ns[row])
+        values, source = self.field_values.get(row), self.requests[row] or ""
+        return Step(WRITE, ref, values, *times, self.outcomes[row], source, ref in self.attempts)
+
     def ends(self) -> Ints:
         """When the client stopped waiting for each; `LARGEST` if it never did."""
         end = np.array(self.return_ns)

@@ -1,8 +1,9 @@
 """Simulated histories of edits, judged against what the simulated server really did."""
 
 import random
+import sys
 from collections import Counter
-from dataclasses import astuple
+from itertools import combinations, permutations
 
 import pytest
 from hypothesis import given, settings
@@ -14,7 +15,6 @@ from swarmproof.records.histories.entry_values import digest_of, fields_of, labe
 from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.workloads.ledger.checking.checker import check_ledgers
-from swarmproof.workloads.ledger.checking.entries import entries_of
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import ledgers_in
 
@@ -96,8 +96,8 @@ def test_a_correct_server_is_never_accused(operations, is_unique):
     assert story.found(table) == {}
 
 
-def _random_story(chance):
-    """Return overlapping edits and reads of one entry, whose values repeat and may be wrong, and its final value."""
+def _add_random_entry(story, key, chance):
+    """Add overlapping edits and reads of one entry, whose values repeat and may be wrong. Return its final value."""
     width, wrong = chance.choice([5, 40, 120]), chance.choice([0, 0.1, 0.4])
 
     def value(*fields):
@@ -109,39 +109,82 @@ def _random_story(chance):
     def shown():
         return states[-1] if chance.random() > wrong else chance.choice([*states, value("ab", "a", "abc")])
 
-    story, states, statuses = Story(), [value("ab")], ["ok"] * 8 + ["info", "fail"]
+    states, statuses = [value("ab")], ["ok"] * 8 + ["info", "fail"]
     if chance.random() < 0.9:
-        story.write("x", states[0], chance.choice(statuses), at=at(1000))
+        story.write(key, states[0], chance.choice(statuses), at=at(1000))
     for moment in range(1050, 1050 + 50 * chance.randint(1, 7), 50):
         if chance.random() < 0.4:
-            story.saw("x", shown(), at=at(moment))
+            story.saw(key, shown(), at=at(moment))
             continue
         change, status = value("a", "a", "a", "b", "ab", "c"), chance.choice(statuses)
-        story.change("x", change, status, repeats=chance.random() < 0.05, at=at(moment))
+        story.change(key, change, status, repeats=chance.random() < 0.05, at=at(moment))
         if status == "ok" or chance.random() < (0.5 if status == "info" else wrong):
             states.append(states[-1] | change)
-    return story, values_of(shown())
+    return shown()
 
 
-class _WithoutShortcut(ValueCheck):
-    def _doubtful_fields(self, *_):
-        return set("abc")
+def test_the_screen_hides_no_finding(monkeypatch):
+    story, table = Story(within_s=30e-9), {}
+    for key in map(str, range(1200)):
+        table[key] = _add_random_entry(story, key, random.Random(key))
+    screened, screen = story.check(table).evidence, ValueCheck._screen
+
+    def pass_nothing(check, first, end):
+        assert len(screen(check, first, end)) < 0.6 * (end - first)
+        return {number: list("abc") for number in range(first, end)}
+
+    monkeypatch.setattr(ValueCheck, "_screen", pass_nothing)
+    (full,) = check_ledgers(ledgers_in(story.events), Asked(start_ns=0, fault_windows=[]))
+    assert screened == full.evidence
+    assert all(screened[kind] for kind in ("lost_edits", "wrong_contents", "refused_edits", "stale_reads"))
 
 
-@pytest.mark.further
-def test_the_shortcut_gives_the_findings_of_the_key_checker():
-    short, full, passed = ValueCheck(END, 30), _WithoutShortcut(END, 30), 0
-    for seed in range(1500):
-        story, final = _random_story(random.Random(seed))
-        (entry,) = entries_of(ledgers_in(story.events)["orders"])
-        entry.key = str(seed)
-        for check in (short, full):
-            check.add(entry, final, with_reads=True)
-        passed += not ValueCheck(END, 30)._doubtful_fields(entry, final, True)
-    found, expected = ([astuple(one) for one in check.findings()] for check in (short, full))
-    assert found == expected
-    assert {one[0] for one in expected} == {"lost_edits", "wrong_contents", "refused_edits", "stale_reads"}
-    assert passed > 750
+def test_a_final_value_is_right_if_some_order_of_the_edits_ends_with_it():
+    story, table, wrong, chance = Story(), {}, set(), random.Random(1)
+    for key in map(str, range(300)):
+        calls = [chance.randrange(100, 200) for _ in range(4)]
+        edits = [(call, call + chance.randrange(60), chance.choice("abc")) for call in calls]
+        story.write(key, "a", at=(10, 20))
+        for call, end, value in edits:
+            story.change(key, value, at=(call, end))
+        table[key] = chance.choice(edits)[2]
+        orders = (order for order in permutations(edits) if all(a[0] <= b[1] for a, b in combinations(order, 2)))
+        if all(order[-1][2] != table[key] for order in orders):
+            wrong.add(key)
+    assert 20 < len(wrong) < 280
+    assert set(story.check(table).evidence["lost_edits_refs"]) == wrong
+
+
+def _lines_to_judge(edits, distinct, is_deleted):
+    """Count the lines of Python that judge one hot entry which drops every fifth edit, across several faults."""
+    story, value, lines = Story().add("declare", {"edits": True, "reads_may_be_stale": True}).write("x", 0), 0, 0
+    for number in range(edits):
+        if is_deleted:
+            story.delete("x")
+        story.change("x", number % distinct, "info" if number % 50 == 49 else "ok")
+        value = value if number % 5 == 2 else number % distinct
+        story.saw("x", value)
+    faults = [FaultPeriod("kill app", at, at, at + 1) for at in range(0, story.now, story.now // 4)]
+
+    def count(*_):
+        nonlocal lines
+        lines += 1
+        return count
+
+    tracer = sys.gettrace()
+    sys.settrace(count)
+    try:
+        found = story.found({"x": value}, Asked(start_ns=0, faults=faults))
+    finally:
+        sys.settrace(tracer)
+    assert found["stale_reads"]
+    return lines
+
+
+@pytest.mark.parametrize(("distinct", "is_deleted"), [(END, False), (3, False), (END, True)])
+def test_the_work_for_a_hot_entry_grows_linearly(distinct, is_deleted):
+    _, small, large = (_lines_to_judge(edits, distinct, is_deleted) for edits in (10, 150, 600))
+    assert large < 4.2 * small
 
 
 FATES = st.sampled_from(["right", "right", "reverts", "garbles", "returns", "deleted", "vanishes", "lags"])

@@ -1,7 +1,7 @@
 """Compares a ledger's records with its final read, and keeps the findings. Nothing changes them afterwards."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -15,8 +15,8 @@ from swarmproof.records.histories.ledgers import (
     STOPPED,
     Reading,
 )
-from swarmproof.workloads.ledger.checking.entries import Entry, as_steps, entries_of
-from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit, release_deleted, reopen_deletions, step_counts
+from swarmproof.workloads.ledger.checking.entries import Entries
+from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit, release_deleted, reopen_deletions
 from swarmproof.workloads.ledger.checking.findings import (
     WRITE_KINDS,
     Finding,
@@ -51,8 +51,8 @@ class Audit:
         #: For each edit that an injected status has made indeterminate, why.
         self.reopened = reopen_steps(ledger.steps, asked)
         reopen_deletions(ledger.steps, asked)
-        self.entries: Sequence[Entry] = leader.entries if leader else entries_of(ledger)
-        self.step_counts = step_counts(self.steps) if self.how.has_values or ledger.steps else {}
+        self.entries: Entries = leader.entries if leader else Entries(ledger)
+        self.step_counts = self.entries.counts() if self.how.has_values or ledger.steps else {}
         self.outcomes: Ints = self._outcomes()
         self.tally: Tally | None = None
         self.edits: EntryAudit | None = None
@@ -104,7 +104,7 @@ class Audit:
         for kind, mask in zip(WRITE_KINDS, (counted.lost, counted.duplicated, counted.refused_present), strict=True):
             rows = np.flatnonzero(mask)
             rows = rows[np.argsort(np.asarray(self.writes.call_ns)[rows], kind="stable")]
-            steps = zip(rows.tolist(), as_steps(self.writes, rows), strict=True)
+            steps = ((row, self.writes.as_step(row)) for row in rows.tolist())
             self.findings[kind] = [Finding(kind, step.key, row, step, final) for row, step in steps]
         if self.how.has_values or (self.entries and not self.leader):
             self.edits = EntryAudit(self.entries, self.writes, self.ledger, counted, self.asked)

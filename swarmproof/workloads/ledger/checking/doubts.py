@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import (
+    CHANGE,
     SAW,
 )
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
@@ -52,7 +53,13 @@ def of_leader(audit: Audit) -> Iterator[Doubt]:
 
 def injected_statuses(audit: Audit) -> Iterator[Doubt]:
     """A status that a fault has injected is no promise of the system."""
-    if writes := doubtful_writes(audit.of(*WRITE_KINDS), audit.origin, audit.asked):
+    if not audit.asked.injected:
+        return
+    # An acknowledged change shows that its entry was stored, whoever answered the write.
+    entries = audit.entries
+    changed = set(entries.rows[entries.having(entries.acknowledged(CHANGE))].tolist())
+    findings = [finding for finding in audit.of(*WRITE_KINDS) if finding.kind != LOST or finding.row not in changed]
+    if writes := doubtful_writes(findings, audit.origin, audit.asked):
         count, why = len({finding.row for finding in writes}), next(iter(writes.values()))
         yield Doubt(Cause.INJECTED_WRITE, f"{plural(count, 'write')} cannot be judged: {why}", writes)
     if edits := audit.reopened:

@@ -1,15 +1,17 @@
 """Groups a ledger's changes, deletions and reads by the entry that they concern."""
 
+from array import array
 from bisect import bisect_right
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import chain, count, repeat
-from operator import attrgetter
+from operator import attrgetter, itemgetter
+from typing import Final
 
 import numpy as np
 
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.run_events import Ints
+from swarmproof.judge.run_events import Bools, Ints
 from swarmproof.records.histories.entry_values import digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
 from swarmproof.workloads.ledger.history import (
@@ -19,8 +21,9 @@ from swarmproof.workloads.ledger.history import (
     LedgerHistory,
     Step,
     Writes,
-    new_tuple,
 )
+
+_KINDS: Final = {WRITE: 0, CHANGE: 1, DELETE: 2, SAW: 3}
 
 
 @dataclass(slots=True)
@@ -31,22 +34,29 @@ class Entry:
     row: int | None
     key: str
     #: By the time of their calls. The first is its write, if it has one.
-    steps: list[Step] = field(default_factory=list)
-    has_deletions: bool = False
-    has_reads: bool = False
+    steps: list[Step]
 
     def deletions(self) -> list[Step]:
         """Return those that were not refused."""
-        if not self.has_deletions:
-            return []
         return [step for step in self.steps if step.kind == DELETE and step.outcome != REFUSED]
 
     def final_deletion(self) -> Step | None:
         """Return the first acknowledged deletion that nothing may have undone."""
-        for deletion in self.deletions():
-            if deletion.outcome == ACKNOWLEDGED and not any(map(_may_recreate, self.steps, repeat(deletion))):
-                return deletion
-        return None
+        deletions = [step for step in self.deletions() if step.outcome == ACKNOWLEDGED]
+        if not deletions:
+            return None
+        # A PUT creates what is absent, and so may whatever a script sends to an entry that it knows to be deleted.
+        created_ns = changed_ns = -LARGEST
+        for step in self.steps:
+            if step.kind == WRITE and step.outcome != REFUSED and step.may_repeat:
+                return None
+            if step.kind == CHANGE and step.outcome != REFUSED:
+                end_ns = LARGEST if step.may_repeat else step.return_ns
+                if end_ns >= deletions[0].call_ns and any(attempt.method == "PUT" for attempt in step.trace.attempts):
+                    created_ns = max(created_ns, end_ns)
+                if step.outcome == ACKNOWLEDGED:
+                    changed_ns = step.call_ns
+        return next((step for step in deletions if step.call_ns > created_ns and step.return_ns >= changed_ns), None)
 
     def edits(self) -> Iterator[Step]:
         """Yield the steps that set values. The write ends before a change begins, even if its block is still open."""
@@ -74,43 +84,81 @@ class Entry:
         return possible
 
 
-def _may_recreate(step: Step, deletion: Step) -> bool:
-    """A PUT creates what is absent, and so may whatever a script sends to an entry that it knows to be deleted."""
-    if step.kind in (SAW, DELETE) or step.outcome == REFUSED:
-        return False
-    is_late = step.may_repeat or (step.kind != WRITE and step.return_ns >= deletion.call_ns)
-    if is_late and (step.kind == WRITE or any(attempt.method == "PUT" for attempt in step.trace.attempts)):
-        return True
-    return step.kind == CHANGE and step.outcome == ACKNOWLEDGED and step.call_ns > deletion.return_ns
+class Entries:
+    """The steps of all entries as columns, sorted by entry. Only the few that need a closer look become an `Entry`.
 
+    A step may name its entry by the ref or by the id. The entries that this test wrote come first, oldest first.
+    """
 
-def entries_of(ledger: LedgerHistory) -> list[Entry]:
-    """A step may name its entry by the ref or by the id. The entries that this test wrote come first, oldest first."""
-    writes, steps = ledger.writes, ledger.steps
-    if not (steps or writes.field_values):
-        return []
-    owners, foreign_keys = _owners(writes, steps)
-    call_ns = np.asarray(writes.call_ns)
-    is_used = np.zeros(len(call_ns) + len(foreign_keys), np.bool_)
-    is_used[owners] = is_used[list(writes.field_values)] = True
-    rows = np.flatnonzero(is_used[: len(call_ns)])
-    rows = rows[np.argsort(call_ns[rows], kind="stable")]  # their steps lie in memory in about this order
-    size = len(rows) + len(foreign_keys)
-    numbers = np.zeros(len(is_used), np.int64)
-    numbers[rows], numbers[len(call_ns) :] = np.arange(len(rows)), np.arange(len(rows), size)
-    owners = numbers[owners]
-    kinds = np.array(list(map(attrgetter("kind"), steps)), object)
-    has_deletions, has_reads = (np.bincount(owners[kinds == kind], minlength=size) > 0 for kind in (DELETE, SAW))
-    order = np.lexsort((np.fromiter(map(attrgetter("call_ns"), steps), np.int64, len(steps)), owners))
-    ordered = np.fromiter(steps, object, len(steps))[order].tolist()
-    ends = np.cumsum(np.bincount(owners, minlength=size)).tolist()
-    groups = list(map(ordered.__getitem__, map(slice, [0, *ends], ends)))
-    written = rows.tolist()
-    refs = list(map(writes.refs.__getitem__, written))
-    for group, write in zip(groups, as_steps(writes, rows), strict=False):
-        group.insert(0, write)
-    keys = chain(refs, foreign_keys)
-    return list(map(Entry, chain(written, repeat(None)), keys, groups, has_deletions.tolist(), has_reads.tolist()))
+    def __init__(self, ledger: LedgerHistory) -> None:
+        self._writes, self._steps = writes, steps = ledger.writes, ledger.steps
+        owners, foreign_keys = _owners(writes, steps) if steps else (np.zeros(0, np.int64), [])
+        written = len(writes.refs)
+        is_used = np.zeros(written + len(foreign_keys), np.bool_)
+        is_used[owners] = is_used[list(writes.field_values)] = True
+        rows = np.flatnonzero(is_used[:written])
+        rows = rows[np.argsort(np.asarray(writes.call_ns)[rows])]  # their steps lie in memory in about this order
+        #: By entry, its key and its row in `Writes`, or -1.
+        self.keys = [*map(writes.refs.__getitem__, rows.tolist()), *foreign_keys]
+        self.rows = np.append(rows, np.full(len(foreign_keys), -1))
+        numbers = np.zeros(len(is_used), np.int64)
+        numbers[rows], numbers[written:] = np.arange(len(rows)), np.arange(len(rows), len(self))
+
+        def column(of_writes: "array[int] | bytearray", name: str) -> Ints:
+            of_steps = np.fromiter(map(itemgetter(Step._fields.index(name)), steps), np.int64, len(steps))
+            return np.append(np.asarray(of_writes)[rows], of_steps)
+
+        entry, call_ns = numbers[np.append(rows, owners)], column(writes.call_ns, "call_ns")
+        kinds = np.frombuffer(bytes(len(rows)) + bytes([_KINDS[step.kind] for step in steps]), np.uint8)
+        order = np.lexsort((np.where(kinds == _KINDS[WRITE], -LARGEST, call_ns), entry))
+        values = chain(map(writes.field_values.get, rows.tolist()), map(attrgetter("values"), steps))
+        #: By step.
+        self.entry, self.call_ns, self._kinds = entry[order], call_ns[order], kinds[order]
+        self.return_ns = column(writes.return_ns, "return_ns")[order]
+        self.outcomes = column(writes.outcomes, "outcome")[order]
+        self.values = np.fromiter(values, object, len(order))[order]
+        self._places = order - len(rows)
+        #: The steps of entry n are those from `starts[n]` to before `starts[n + 1]`.
+        self.starts = np.searchsorted(self.entry, np.arange(len(self) + 1))
+
+    def __len__(self) -> int:
+        return len(self.keys)
+
+    def __getitem__(self, number: int) -> Entry:
+        row, places = self.rows.item(number), self._places[self.starts.item(number) : self.starts.item(number + 1)]
+        steps = [self._writes.as_step(row) if place < 0 else self._steps[place] for place in places.tolist()]
+        return Entry(None if row < 0 else row, self.keys[number], steps)
+
+    def __iter__(self) -> Iterator[Entry]:
+        return map(self.__getitem__, range(len(self)))
+
+    def edits(self, chosen: Bools) -> list[Step]:
+        """Return the marked steps, which must not be writes, in the order of the records."""
+        return [self._steps[place] for place in np.sort(self._places[chosen]).tolist()]
+
+    def of_kind(self, kind: str) -> Bools:
+        return np.asarray(self._kinds == _KINDS[kind])
+
+    def acknowledged(self, kind: str) -> Bools:
+        return np.asarray(self.of_kind(kind) & (self.outcomes == ACKNOWLEDGED))
+
+    def deletions(self) -> Bools:
+        """Mark those that were not refused."""
+        return np.asarray(self.of_kind(DELETE) & (self.outcomes != REFUSED))
+
+    def having(self, steps: Bools | Ints) -> Bools:
+        """Mark the entries that have one of these steps."""
+        return np.bincount(self.entry[steps], minlength=len(self)) > 0
+
+    def counts(self) -> dict[str, int]:
+        """Return the numbers of acknowledged changes and deletions, of indeterminate ones, and of reads."""
+        is_edit = self.of_kind(CHANGE) | self.of_kind(DELETE)
+        return {
+            "changes": int(self.acknowledged(CHANGE).sum()),
+            "deletions": int(self.acknowledged(DELETE).sum()),
+            "indeterminate_edits": int((is_edit & (self.outcomes == INDETERMINATE)).sum()),
+            "reads_of_users": int(self.acknowledged(SAW).sum()),
+        }
 
 
 def _owners(writes: Writes, steps: list[Step]) -> tuple[Ints, list[str]]:
@@ -122,23 +170,6 @@ def _owners(writes: Writes, steps: list[Step]) -> tuple[Ints, list[str]]:
         row = ids.at(step := steps[place])
         owners[place] = foreign.setdefault(step.key, len(writes.refs) + len(foreign)) if row is None else row
     return owners, list(foreign)
-
-
-def as_steps(writes: Writes, rows: Ints) -> Iterator[Step]:
-    """Return the writes in these rows."""
-    places, outcomes = rows.tolist(), np.asarray(writes.outcomes)[rows]
-    refs = list(map(writes.refs.__getitem__, places))
-    columns = (
-        repeat(WRITE),
-        refs,
-        map(writes.field_values.get, places),
-        np.asarray(writes.call_ns)[rows].tolist(),
-        np.where(outcomes == INDETERMINATE, LARGEST, np.asarray(writes.return_ns)[rows]).tolist(),
-        outcomes.tolist(),
-        [writes.requests[row] or "" for row in places],
-        map(writes.attempts.__contains__, refs),
-    )
-    return map(new_tuple, repeat(Step), zip(*columns, strict=False))
 
 
 class _IdOwners:

@@ -4,17 +4,18 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
-from operator import attrgetter, countOf
 from typing import Final
+
+import numpy as np
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.run_events import Ints
+from swarmproof.judge.run_events import Bools, Ints
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, READ, SAW, WRITE
-from swarmproof.workloads.ledger.checking.entries import Entry
+from swarmproof.workloads.ledger.checking.entries import Entries, Entry
 from swarmproof.workloads.ledger.checking.findings import (
     CAME_BACK,
     EDIT_KINDS,
@@ -36,7 +37,6 @@ from swarmproof.workloads.ledger.history import (
 )
 
 _NULL: Final = values_of(None)
-_VALUES_OF: Final = attrgetter("values")
 #: A step that is in flight when a fault begins has been sent at most so long before.
 _IN_FLIGHT_NS: Final = 1_000_000_000
 
@@ -53,21 +53,19 @@ def reopen_deletions(steps: list[Step], asked: Asked) -> None:
                 steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
 
 
-def release_deleted(entries: Sequence[Entry], outcomes: Ints) -> list[int]:
+def release_deleted(entries: Entries, outcomes: Ints) -> list[int]:
     """Make the writes optional whose entries may have been deleted. Returns their rows."""
-    rows = [entry.row for entry in entries if entry.row is not None and entry.deletions()]
-    outcomes[[row for row in rows if outcomes[row] == ACKNOWLEDGED]] = INDETERMINATE
-    return rows
+    rows = entries.rows[entries.having(entries.deletions()) & (entries.rows >= 0)]
+    outcomes[rows[outcomes[rows] == ACKNOWLEDGED]] = INDETERMINATE
+    return list(rows.tolist())
 
 
 class EntryAudit:
     """Compares the entries with one final read. A follower's read is compared with the entries that it follows."""
 
-    def __init__(
-        self, entries: Sequence[Entry], writes: Writes, ledger: LedgerHistory, counted: Tally, asked: Asked
-    ) -> None:
+    def __init__(self, entries: Entries, writes: Writes, ledger: LedgerHistory, counted: Tally, asked: Asked) -> None:
         assert ledger.read is not None
-        self._writes, self._counted, self._asked = writes, counted, asked
+        self._entries, self._writes, self._counted, self._asked = entries, writes, counted, asked
         self._read: FinalRead = ledger.read
         self._listed_before = set(ledger.read.how.listed_before)
         self._is_follower = ledger.follows is not None
@@ -81,18 +79,16 @@ class EntryAudit:
         self.reused_ids = 0
         #: The number of absent entries that an indeterminate deletion excuses.
         self.maybe_deleted = 0
-        self.values = ValueCheck(ledger.read.call_ns, self._within_ns)
-        self._copies: list[int] = counted.copies.tolist()
+        exists, self._finals = self._final_state()
+        #: By step. Like `_finals`, it loses the values of reads that may not show their entry.
+        self._values = np.where(entries.of_kind(SAW) & self._is_follower, None, entries.values)
         found: list[Finding] = []
-        for entry in entries:
-            exists, final = self._state(entry)
-            if exists and not entry.has_deletions and not (entry.has_reads and _NULL in map(_VALUES_OF, entry.steps)):
-                self.values.add(entry, final, with_reads=not self._is_follower)  # only its values are at stake
-            else:
-                found += self._check(entry, exists, final)
-        found += self._proved(self.values.findings())
-        stale_keys = {finding.key for finding in found if finding.kind == STALE_READS}
-        self._shown_at = {entry.key: self._last_reads(entry) for entry in entries if entry.key in stale_keys}
+        for number in np.flatnonzero(self._has_unclear_existence(exists)).tolist():
+            found += self._check_existence(number, bool(exists[number]))
+        self.values = ValueCheck(entries, self._values, self._finals, self._final, self._within_ns)
+        found += self._proved(self.values.findings)
+        stale = {finding.key for finding in found if finding.kind == STALE_READS}
+        self._shown_at = {key: self._last_reads(number) for number, key in enumerate(entries.keys) if key in stale}
         self.findings: dict[str, list[Finding]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
         for finding in sorted(map(self._lost_in_fault, found), key=lambda finding: finding.step.call_ns):
@@ -101,29 +97,47 @@ class EntryAudit:
                 counted_once.add(key)
                 self.findings[finding.kind].append(finding)
 
-    def _check(self, entry: Entry, exists: bool, final: Values | None) -> Iterator[Finding]:
-        deletions = entry.deletions()
-        if deletions and exists and self._may_be_another(entry, final):
+    def _final_state(self) -> tuple[Bools, list[Values | None]]:
+        """Return whether the final read has each entry, and its value there."""
+        keys, rows = self._entries.keys, self._entries.rows[self._entries.rows >= 0]
+        foreign = keys[len(rows) :]
+        exists = np.append(self._counted.copies[rows], [self._read.counts[key] for key in foreign]) > 0
+        if self._counted.by_id:
+            keys = [self._writes.ids[row] or self._writes.refs[row] for row in rows.tolist()] + foreign
+        shown = self._read.field_values
+        return exists, [
+            shown.get(key) if is_there else None for key, is_there in zip(keys, exists.tolist(), strict=True)
+        ]
+
+    def _has_unclear_existence(self, exists: Bools) -> Bools:
+        """Mark all entries but those that every read found until the end, or until an acknowledged deletion."""
+        entries = self._entries
+        deletions, reads = entries.deletions(), np.flatnonzero(entries.of_kind(SAW))
+        deleted_ns = np.full(len(entries), LARGEST)
+        np.minimum.at(deleted_ns, entries.entry[deletions], entries.call_ns[deletions])
+        is_odd = (entries.values[reads] == _NULL) | (entries.return_ns[reads] >= deleted_ns[entries.entry[reads]])
+        is_deleted = entries.having(entries.acknowledged(DELETE)) & (entries.rows >= 0)
+        return np.where(exists, deleted_ns < LARGEST, ~is_deleted) | entries.having(reads[is_odd])
+
+    def _check_existence(self, number: int, exists: bool) -> Iterator[Finding]:
+        entry = self._entries[number]
+        deletions, deletion = entry.deletions(), entry.final_deletion()
+        done = [step for step in entry.steps if step.outcome == ACKNOWLEDGED]
+        if deletions and exists and self._may_be_another(entry, self._finals[number]):
             self.reused_ids += 1
-            exists, final = False, None
-        deletion = entry.final_deletion() if deletions else None
-        self.maybe_deleted += bool(deletions) and not exists and all(one.outcome != ACKNOWLEDGED for one in deletions)
+            exists, self._finals[number] = False, None
+        self.maybe_deleted += bool(deletions) and not exists and all(step.kind != DELETE for step in done)
         if deletion and exists:
             if deletion.return_ns < self._read.call_ns:
                 yield Finding(CAME_BACK, entry.key, entry.row, deletion, self._final)
-            final = None
+            self._finals[number] = None
         elif not exists and entry.row is None and not self._was_there(entry):
-            kind = DELETE if deletions else CHANGE
-            self.unmatched.update(one.kind for one in entry.steps if one.kind == kind and one.outcome == ACKNOWLEDGED)
+            self.unmatched.update(step.kind for step in done if step.kind == (DELETE if deletions else CHANGE))
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
-            done = (one for one in entry.steps if one.kind == CHANGE and one.outcome == ACKNOWLEDGED)
-            yield from (Finding(LOST_EDITS, entry.key, entry.row, one, self._final) for one in done)
-        if not self._is_follower and entry.has_reads:
-            entry = self._without_absences(entry)
-            if deletions:
-                entry = self._without_successors(entry, deletions[0].call_ns)
-            yield from self._stale_existence(entry, deletions, deletion, exists)
-        self.values.add(entry, final, with_reads=not self._is_follower)
+            changes = (step for step in done if step.kind == CHANGE)
+            yield from (Finding(LOST_EDITS, entry.key, entry.row, step, self._final) for step in changes)
+        if not self._is_follower:
+            yield from self._stale_existence(entry, self._entries.starts.item(number), deletion, exists)
 
     def _was_there(self, entry: Entry) -> bool:
         """Return whether an entry of others is known to have existed under a key that the reader uses."""
@@ -137,24 +151,14 @@ class EntryAudit:
             return not self._is_follower
         return bool(self._counted.visible[entry.row] and self._counted.outcomes[entry.row] == INDETERMINATE)
 
-    def _state(self, entry: Entry) -> tuple[bool, Values | None]:
-        """Return whether the final read has the entry, and its value there."""
-        read = self._read
-        if entry.row is None:
-            return read.counts[entry.key] > 0, read.field_values.get(entry.key)
-        if not self._copies[entry.row]:
-            return False, None
-        key = self._writes.ids[entry.row] if self._counted.by_id else None
-        return True, read.field_values.get(key or entry.key)
-
     def _may_be_another(self, entry: Entry, final: Values | None) -> bool:
         """Return whether the id of a deleted entry may have been given to one that this test does not know."""
         if not self._counted.by_id or self._read.stored or entry.row is None:
             return False
         if not (self._writes.ids[entry.row] or "").isdecimal():  # only counters repeat themselves
             return False
-        if final is not None and any(one.values for one in entry.edits()):
-            return _is_foreign(entry, final)
+        if final is not None and (written := _written(entry)):
+            return _is_foreign(final, written)
         return self._last_without_id_ns > entry.deletions()[0].call_ns
 
     @cached_property
@@ -163,46 +167,30 @@ class EntryAudit:
         ends = (end_ns for end_ns, one in zip(self._writes.return_ns, self._writes.ids, strict=True) if one is None)
         return max(ends, default=float("-inf"))
 
-    def _without_successors(self, entry: Entry, deleted_ns: int) -> Entry:
-        """Leave out the reads after a deletion that may have shown another entry under the same id."""
-        if not any(step.kind == SAW and step.return_ns >= deleted_ns for step in entry.steps):
-            return entry
-        server_id = None if entry.row is None else self._writes.ids[entry.row]
-        is_reused = server_id is not None and self._id_uses[server_id] > 1
-
-        def is_kept(step: Step) -> bool:
-            is_later = step.kind == SAW and step.return_ns >= deleted_ns
-            return not (is_later and step.values is not None and (is_reused or _is_foreign(entry, step.values)))
-
-        return replace(entry, steps=list(filter(is_kept, entry.steps)))
-
     @cached_property
     def _id_uses(self) -> Counter[str | None]:
         return Counter(self._writes.ids)
 
-    @staticmethod
-    def _without_absences(entry: Entry) -> Entry:
-        """`saw(ref, None)` means that the entry was absent, unless None was written to it."""
-        if _NULL not in [step.values for step in entry.steps if step.kind == SAW]:
-            return entry
-        if any(step.values == _NULL for step in entry.edits()):
-            return entry
-        steps = [one._replace(values=None) if one.values == _NULL else one for one in entry.steps]
-        return replace(entry, steps=steps)
-
-    def _stale_existence(
-        self, entry: Entry, deletions: Sequence[Step], deletion: Step | None, exists: bool
-    ) -> Iterator[Finding]:
+    def _stale_existence(self, entry: Entry, start: int, deletion: Step | None, exists: bool) -> Iterator[Finding]:
         """An entry that is wrong in the final read has been counted as lost, or as come back."""
-        write = entry.steps[0]
+        if not (reads := [(place, step) for place, step in enumerate(entry.steps, start) if step.kind == SAW]):
+            return
+        write, deletions, written = entry.steps[0], entry.deletions(), _written(entry)
         existed = write.kind == WRITE and write.outcome == ACKNOWLEDGED and (exists or bool(deletions))
-        for read in (step for step in entry.steps if step.kind == SAW):
+        server_id = None if entry.row is None else self._writes.ids[entry.row]
+        # `saw(ref, None)` means that the entry was absent, unless None was written to it.
+        absence = None if any(step.values == _NULL for step in entry.edits()) else _NULL
+        for place, read in reads:
             began_ns = read.call_ns - self._within_ns
-            if read.values is not None:
-                if deletion and not exists and deletion.return_ns < began_ns:
-                    yield Finding(STALE_READS, entry.key, entry.row, deletion, read)
-            elif existed and write.return_ns < began_ns and all(one.call_ns > read.return_ns for one in deletions):
-                yield Finding(STALE_READS, entry.key, entry.row, write, read)
+            may_be_deleted = bool(deletions) and deletions[0].call_ns <= read.return_ns
+            if read.values == absence:
+                self._values[place] = None
+                if existed and write.return_ns < began_ns and not may_be_deleted:
+                    yield Finding(STALE_READS, entry.key, entry.row, write, read)
+            elif may_be_deleted and ((server_id and self._id_uses[server_id] > 1) or _is_foreign(read.values, written)):
+                self._values[place] = None  # it may show another entry under the same id
+            elif deletion and not exists and deletion.return_ns < began_ns:
+                yield Finding(STALE_READS, entry.key, entry.row, deletion, read)
 
     def _proved(self, findings: Sequence[Finding]) -> Iterator[Finding]:
         """A field that was never read as it was written is probably read in another form, and proves nothing."""
@@ -214,11 +202,14 @@ class EntryAudit:
             else:
                 self.unproved = self.unproved or finding
 
-    def _last_reads(self, entry: Entry) -> dict[str, dict[str, int]]:
+    def _last_reads(self, number: int) -> dict[str, dict[str, int]]:
         """Return, by field and digest, when the last read began that showed it. The latest come first."""
-        reads = [(step.values, step.call_ns) for step in reversed(entry.steps) if step.kind == SAW]
+        reads = [
+            (values, step.call_ns if step.kind == SAW else LARGEST)
+            for step, values in self.values.reads_of(self._entries[number], number)
+        ]
         last: dict[str, dict[str, int]] = defaultdict(dict)
-        for values, call_ns in ((self._state(entry)[1], LARGEST), *reads):
+        for values, call_ns in reversed(reads):
             for name, token in fields_of(values):
                 last[name].setdefault(digest_of(token), call_ns)
         return last
@@ -239,39 +230,34 @@ class EntryAudit:
         return replace(finding, kind=LOST_EDITS) if is_lost else finding
 
 
-def _is_foreign(entry: Entry, values: Values) -> bool:
-    """Return whether some field has a value that was never written to this entry."""
-    written = {(name, digest_of(token)) for one in entry.edits() for name, token in fields_of(one.values)}
-    names = {name for name, _ in written}
-    return any(name in names and (name, digest_of(token)) not in written for name, token in fields_of(values))
+def _written(entry: Entry) -> dict[str, set[str]]:
+    """Return the digests that were sent for each field."""
+    written = defaultdict(set)
+    for step in entry.edits():
+        for name, token in fields_of(step.values):
+            written[name].add(digest_of(token))
+    return written
 
 
-def step_counts(steps: Sequence[Step]) -> dict[str, int]:
-    """Return the numbers of acknowledged changes and deletions, of indeterminate ones, and of reads."""
-    counts = Counter(map(attrgetter("kind", "outcome"), steps))
-    return {
-        "changes": counts[CHANGE, ACKNOWLEDGED],
-        "deletions": counts[DELETE, ACKNOWLEDGED],
-        "indeterminate_edits": counts[CHANGE, INDETERMINATE] + counts[DELETE, INDETERMINATE],
-        "reads_of_users": counts[SAW, ACKNOWLEDGED],
-    }
+def _is_foreign(values: Values | None, written: dict[str, set[str]]) -> bool:
+    """Return whether some field has a value that was never written to its entry."""
+    return any(name in written and digest_of(token) not in written[name] for name, token in fields_of(values))
 
 
-def unexplained_steps(steps: Sequence[Step], asked: Asked) -> Iterator[tuple[bool, str]]:
+def unexplained_steps(entries: Entries, asked: Asked) -> Iterator[tuple[bool, str]]:
     """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
     if (windows := asked.fault_windows) is None:
         return
-    indeterminate = [one for one in steps if one.outcome == INDETERMINATE]
+    is_open = entries.outcomes == INDETERMINATE
     for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):
-        ended = [one for one in indeterminate if one.kind == kind and _has_failed(one.trace)]
-        open_steps = [
-            one for one in ended if not any(first - _IN_FLIGHT_NS <= one.call_ns <= last for first, last in windows)
+        ended = [step for step in entries.edits(entries.of_kind(kind) & is_open) if _has_failed(step.trace)]
+        outside = [
+            step for step in ended if not any(first - _IN_FLIGHT_NS <= step.call_ns <= last for first, last in windows)
         ]
-        if open_steps:
-            kind_of = attrgetter("kind")
-            total = len(ended) + countOf(map(kind_of, steps), kind) - countOf(map(kind_of, indeterminate), kind)
-            text = f"no fault explains {plural(len(open_steps), f'indeterminate {noun}')} of {grouped(total)}"
-            yield 2 * len(open_steps) > total, f"{text} ({open_steps[0].trace})"
+        if outside:
+            total = len(ended) + int((entries.of_kind(kind) & ~is_open).sum())
+            text = f"no fault explains {plural(len(outside), f'indeterminate {noun}')} of {grouped(total)}"
+            yield 2 * len(outside) > total, f"{text} ({outside[0].trace})"
 
 
 def _has_failed(trace: BlockTrace) -> bool:

@@ -98,7 +98,7 @@ def observations(audit: Audit, stale: Sequence[Finding]) -> Iterator[Observation
             yield Observation(STALE_RESPONSES, name, text)
         else:
             yield Observation(UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost")
-    for is_most, text in unexplained_steps(ledger.steps, asked):
+    for is_most, text in () if audit.leader else unexplained_steps(audit.entries, asked):
         remedy = "; if that is a refusal, list its status in refused=" if is_most else ""
         yield Observation(STALLED_LEDGER if is_most else INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}")
 

@@ -16,7 +16,7 @@ from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REF
 def doubtful_writes(findings: Sequence[Finding], ledger: LedgerHistory, asked: Asked) -> dict[Finding, str]:
     """Return the findings about writes that rest on an injected status, each with the reason."""
     reasons = {}
-    for finding in findings if asked.injected else ():
+    for finding in findings:
         step, outcome = finding.step, ACKNOWLEDGED if finding.kind == LOST else REFUSED
         end_ns = ledger.writes.waited_until_ns.get(step.key, LARGEST) if step.return_ns == LARGEST else step.return_ns
         for injected in _deciding(step, end_ns, outcome, asked):

@@ -9,7 +9,7 @@ from swarmproof.records.histories.events import RecordedEvent, read_events
 from swarmproof.records.histories.ledgers import CHANGE, LEDGER, SAW
 from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.workloads.ledger.checking.entries import Entry, entries_of
+from swarmproof.workloads.ledger.checking.entries import Entries, Entry
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, ledgers_in
 from swarmproof.workloads.ledger.readers.read_writes import Write, WriteCollector, cooperatively
 from swarmproof.workloads.ledger.readers.reader import Snapshot
@@ -65,7 +65,7 @@ def writes_and_expectations(
     names = collector.with_edits.union(origins & with_values)
     result = {name: Expectations() for name in names}
     for name in result.keys() & ledgers.keys():
-        for entry in cooperatively(entries_of(ledgers[name])):
+        for entry in cooperatively(Entries(ledgers[name])):
             result[name].add(entry)
     return collector.writes(), result
 
