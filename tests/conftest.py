@@ -27,6 +27,7 @@ from _pytest.faulthandler import fault_handler_stderr_fd_key
 from hypothesis import HealthCheck, settings
 
 from swarmproof.core.redaction.known import forget
+from swarmproof.records.tracking.call_log import LISTENERS
 from tests.support import components, jobs, performance, resume
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
@@ -64,6 +65,13 @@ LONGEST_FIRST = (
 def no_remembered_secrets() -> None:
     """The password of one test must not be hidden in the output of the next."""
     forget()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def no_leaked_subscribers() -> Iterator[None]:
+    """They would keep the clients of later tests off their fast paths."""
+    yield
+    LISTENERS.clear()
 
 
 @pytest.fixture(autouse=True, scope="module")

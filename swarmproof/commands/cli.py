@@ -17,6 +17,7 @@ from swarmproof.commands.new.commands import app as new_app
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
 from swarmproof.commands.zoo.commands import app as zoo_app
+from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.running.api.startup import import_supervisor
 from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.runtime.program import Errors, run_as_program
@@ -95,6 +96,7 @@ def options(
 
 
 def main() -> None:
+    redact_logs()
     run_as_program(_command_line, _user_errors)
 
 

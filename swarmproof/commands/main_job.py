@@ -11,6 +11,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.targets.runtime.program import Errors, run_as_program
 
 NAME: Final = "main"
@@ -69,4 +70,5 @@ def _user_errors() -> Errors:
 
 
 if __name__ == "__main__":
+    redact_logs()
     run_as_program(_supervise, _user_errors)

@@ -128,3 +128,15 @@ def test_memory_is_reserved_without_a_mark(tmp_path):
                 reserve_memory(client, size=10**9)
         finally:
             server.kill()
+
+
+def test_a_ledgers_attempts_keep_their_fields():
+    attempt, describe, outcome, statuses = (
+        released(f"workloads.ledger.attempts.{name}") for name in ("Attempt", "describe", "outcome", "Statuses")
+    )
+    retried = [attempt("POST", "/orders", unsent=True), attempt("POST", "/orders", status=201)]
+    assert describe(retried) == "POST /orders -> not sent, 201"
+    assert [outcome(retried[:count], statuses((), (), False)) for count in (1, 2)] == ["fail", "ok"]
+    scope = released("workloads.ledger.blocks.Scope")([])
+    scope.begin("PUT", "/orders?key=1").status = 504
+    assert describe(scope.attempts) == "PUT /orders -> 504"

@@ -70,3 +70,21 @@ class Attempt(BlockAttempt):
 
 
 _RENAMED = {"body": "request", "reported": "is_reported"}
+
+
+def keep_scope_methods(owner: Any) -> None:
+    """Give `Scope` the methods with which a client added its requests."""
+
+    def begin(scope: Any, method: str, url: str, *content: object) -> Attempt:
+        added, _ = scope.by_call[scope.begin_http(method, url, *content)]
+        attempt = Attempt.__new__(Attempt)
+        BlockAttempt.__init__(attempt, added.call, added.depth, added.refs)
+        return attempt
+
+    def search(scope: Any, attempt: BlockAttempt, *content: object) -> None:
+        for part in content:
+            scope.add_part(attempt.call, part)
+
+    owner.begin, owner.search = begin, search
+    owner.add_body = lambda scope, attempt, data: scope.add_part(attempt.call, data, is_body=True)
+    owner.attempts = property(lambda scope: [attempt for attempt, _ in scope.by_call.values()])

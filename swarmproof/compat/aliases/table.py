@@ -146,6 +146,7 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("records.tracking.call_outcomes", "MAX_BODY_BYTES READING"),
         "Attempt": "compat.aliases.ledger_attempts",
     },
+    "core.redaction.streams": _in("load.locust_adapter.runtime.logs", "redact_streams"),
     "load.locust_adapter.attempts.subscription": _in("workloads.ledger.recording.blocks", "observe_from_test_start"),
     "workloads.ledger.readers.reading": {"LedgerAuditor": ":LedgerFinalReader"},
     "running.reads.read_back": _in(
@@ -263,7 +264,10 @@ METHODS: Final[dict[str, dict[str, Renamed]]] = {
 }
 
 #: Classes that get released members from a function ("module:name"), as does each of their subclasses.
-ADAPTED: Final[dict[str, Renamed]] = {"faults.fault": {"Fault": "compat.aliases.faults:keep_released_interface"}}
+ADAPTED: Final[dict[str, Renamed]] = {
+    "workloads.ledger.recording.blocks": {"Scope": "compat.aliases.ledger_attempts:keep_scope_methods"},
+    "faults.fault": {"Fault": "compat.aliases.faults:keep_released_interface"},
+}
 
 #: Members of a class that subclasses define.
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {

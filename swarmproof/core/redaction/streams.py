@@ -1,13 +1,10 @@
-"""Redacts the standard streams and the log of a process: tracebacks, and what libraries and scripts print."""
+"""Redacts the standard streams of a process: tracebacks, and what libraries and scripts print."""
 
-import logging
 import sys
 from collections.abc import Iterable
 from typing import Any, TextIO
 
 from swarmproof.core.redaction.known import redact
-
-_format = logging.Handler.format
 
 
 class RedactedStream:
@@ -28,14 +25,9 @@ class RedactedStream:
         return getattr(self._stream, name)
 
 
-def redact_streams(*names: str) -> None:
-    """Redact these streams of `sys`, and the output of every log handler. Idempotent."""
+def redact_writes(*names: str) -> None:
+    """Redact these streams of `sys`. Idempotent."""
     for name in names:
         stream = getattr(sys, name)
         if stream is not None and not isinstance(stream, RedactedStream):
             setattr(sys, name, RedactedStream(stream))
-    logging.Handler.format = _format_redacted  # type: ignore[method-assign]
-
-
-def _format_redacted(self: logging.Handler, record: logging.LogRecord) -> str:
-    return redact(_format(self, record))

@@ -14,7 +14,6 @@ import sys
 from importlib import import_module
 from pathlib import Path
 
-from swarmproof.core.redaction.streams import redact_streams
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.inspection import inspect_and_exit
 from swarmproof.load.fleet.startup.jobs import (
@@ -29,6 +28,7 @@ from swarmproof.load.fleet.startup.jobs import (
 )
 from swarmproof.load.fleet.startup.script_output import marking_script_output
 from swarmproof.load.fleet.startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
+from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
 
 

@@ -5,13 +5,14 @@ the option, and keeps only the last line of a file that repeats a key. A limit t
 """
 
 import argparse
+import functools
 import io
 from typing import Any, Final
 
 import configargparse  # type: ignore[import-untyped]
 
-_is_given: Final = configargparse.already_on_command_line
-_parse_file: Final = configargparse.DefaultConfigFileParser.parse
+from swarmproof.load.locust_adapter.patches import Function, around
+
 #: The keys of such options in configuration files.
 _keys: Final[set[str]] = set()
 
@@ -27,20 +28,25 @@ def accumulate_if_repeatable(action: Any) -> None:
     if isinstance(action, argparse._AppendAction):
         action.option_strings = [_CumulativeFlag(flag) for flag in action.option_strings]
         _keys.update(key for flag in action.option_strings for key in (str(flag), flag.lstrip("-")))
-        configargparse.already_on_command_line = _is_overridden
-        configargparse.DefaultConfigFileParser.parse = _parse_keeping_repeats
+        _wrap_parser()
 
 
-def _is_overridden(arguments: list[str], flags: list[str], *more: Any, **named: Any) -> bool:
+@functools.cache
+def _wrap_parser() -> None:
+    around(configargparse, "already_on_command_line")(_is_overridden)
+    around(configargparse.DefaultConfigFileParser, "parse")(_parse_keeping_repeats)
+
+
+def _is_overridden(is_given: Function, arguments: list[str], flags: list[str], *more: Any, **named: Any) -> bool:
     is_cumulative = any(isinstance(flag, _CumulativeFlag) for flag in flags)
-    return not is_cumulative and bool(_is_given(arguments, flags, *more, **named))
+    return not is_cumulative and bool(is_given(arguments, flags, *more, **named))
 
 
-def _parse_keeping_repeats(parser: Any, stream: Any) -> Any:
+def _parse_keeping_repeats(parse_file: Function, parser: Any, stream: Any) -> Any:
     def parse(text: str) -> Any:
         part = io.StringIO(text)
         part.name = getattr(stream, "name", "")
-        return _parse_file(parser, part)
+        return parse_file(parser, part)
 
     text = stream.read()
     items = parse(text)

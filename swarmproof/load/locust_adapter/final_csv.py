@@ -4,25 +4,26 @@ from typing import Any
 
 from locust.stats import StatsCSVFileWriter
 
-_close_files, _stats_writer = StatsCSVFileWriter.close_files, StatsCSVFileWriter.stats_writer
+from swarmproof.load.locust_adapter.patches import Function, around, unwrap
 
 
 def complete_csv_files() -> None:
     """Call it before Locust shuts down. Idempotent."""
-    StatsCSVFileWriter.close_files = _rewrite_and_close  # type: ignore[method-assign]
-    StatsCSVFileWriter.stats_writer = _write_until_closed  # type: ignore[method-assign]
+    for name, wrapper in (("close_files", _rewrite_and_close), ("stats_writer", _write_until_closed)):
+        unwrap(StatsCSVFileWriter, name)
+        around(StatsCSVFileWriter, name)(wrapper)
 
 
-def _write_until_closed(self: Any) -> None:
+def _write_until_closed(original: Function, self: Any) -> None:
     """Locust leaves this greenlet running when it closes the files, and then waits for its --processes."""
     try:
-        _stats_writer(self)
+        original(self)
     except ValueError:
         if not self.requests_csv_filehandle.closed:
             raise
 
 
-def _rewrite_and_close(self: Any) -> None:
+def _rewrite_and_close(original: Function, self: Any) -> None:
     if self.requests_csv_filehandle.closed:  # after a signal, Locust may shut down twice
         return
     stats = self.environment.stats
@@ -37,4 +38,4 @@ def _rewrite_and_close(self: Any) -> None:
             file.seek(0)
             write(writer)
             file.truncate()
-    _close_files(self)
+    original(self)

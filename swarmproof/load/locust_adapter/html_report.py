@@ -11,6 +11,7 @@ from typing import Any, Final
 import locust.html
 
 from swarmproof.core.redaction import redact_data
+from swarmproof.load.locust_adapter.patches import Function, around, unwrap
 
 logger = logging.getLogger(__name__)
 
@@ -21,9 +22,10 @@ _ANCHOR: Final = '<div id="root"></div>'
 
 def extend_html_report(sections: Callable[[str], str]) -> None:
     """From now on `sections(theme)`, HTML, stands in every report that this process renders. May be called again."""
-    original = getattr(locust.html.render_template_from, "__wrapped__", locust.html.render_template_from)
+    unwrap(locust.html, "render_template_from")
 
-    def render_template_from(file: str, *args: Any, **kwargs: Any) -> str:
+    @around(locust.html, "render_template_from")
+    def render(original: Function, file: str, *args: Any, **kwargs: Any) -> str:
         if file == REPORT and "host" in (shown := kwargs.get("template_args", {})):
             shown |= redact_data({"host": shown["host"]})
         page: str = original(file, *args, **kwargs)
@@ -34,6 +36,3 @@ def extend_html_report(sections: Callable[[str], str]) -> None:
         except Exception:  # Locust's report must not be lost for ours
             logger.exception("percentiles and faults are missing from the HTML report")
             return page
-
-    render_template_from.__wrapped__ = original  # type: ignore[attr-defined]
-    locust.html.render_template_from = render_template_from

@@ -4,12 +4,13 @@ Otherwise `test_start` could fire before it has listeners: nothing would be reco
 """
 
 from collections.abc import Callable
-from functools import wraps
 from typing import Any, Final
 
 from gevent.event import Event
 from locust import events
 from locust.runners import WorkerRunner
+
+from swarmproof.load.locust_adapter.patches import Function, around
 
 #: Between connecting and `init` lie milliseconds. Who uses Locust as a library may never fire it.
 INIT_WITHIN_S: Final = 10.0
@@ -19,26 +20,22 @@ _initialised = Event()
 
 def hold_spawning_until_init() -> None:
     """To be called once, when a locustfile is imported."""
-    handle = WorkerRunner.handle_message
 
-    def handle_when_ready(self: Any, msg: Any) -> None:
+    @around(WorkerRunner, "handle_message")
+    def handle_when_ready(handle: Function, self: Any, msg: Any) -> None:
         if msg.type == "spawn" and not _initialised.is_set():
             _initialised.wait(INIT_WITHIN_S)
             _initialised.set()
         handle(self, msg)
 
-    WorkerRunner.handle_message = handle_when_ready  # type: ignore[method-assign]
     # The waiter resumes in a later iteration of the event loop, after the other listeners.
     events.init.add_listener(lambda **_: _initialised.set())
 
 
 def before_worker_connects(prepare: Callable[[], None]) -> None:
     """Call `prepare` while the master does not expect heartbeats yet. `init` is fired only after connecting."""
-    connect = WorkerRunner.__init__
 
-    @wraps(connect)
-    def prepare_and_connect(*arguments: Any, **named: Any) -> None:
+    @around(WorkerRunner, "__init__")
+    def prepare_and_connect(connect: Function, *arguments: Any, **named: Any) -> None:
         prepare()
         connect(*arguments, **named)
-
-    WorkerRunner.__init__ = prepare_and_connect  # type: ignore[method-assign]

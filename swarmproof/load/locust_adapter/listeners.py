@@ -11,6 +11,8 @@ from locust import log
 from locust.event import EventHook
 from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopTest, StopUser
 
+from swarmproof.load.locust_adapter.patches import wrap
+
 Listener = Callable[..., Any]
 
 #: How Locust ends users and tasks.
@@ -79,4 +81,4 @@ def report_listener_errors(
                 log.unhandled_greenlet_exception = True
                 report(error)
 
-    EventHook.fire = fire  # type: ignore[method-assign]
+    wrap(EventHook, "fire", lambda _: fire)

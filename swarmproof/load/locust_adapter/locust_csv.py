@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from locust.stats import StatsCSV, StatsCSVFileWriter
 
+from swarmproof.load.locust_adapter.patches import wrap
 from swarmproof.records.plain_text import csv_cell
 
 #: The methods that write data rows to the `csv_writer` in their first argument.
@@ -26,7 +27,6 @@ class _EscapingWriter:
 
 
 def _escaping(write_rows: Callable[..., None]) -> Callable[..., None]:
-    @functools.wraps(write_rows)
     def escaped(self: Any, csv_writer: Any, *arguments: Any, **named: Any) -> None:
         write_rows(self, _EscapingWriter(csv_writer), *arguments, **named)
 
@@ -37,4 +37,4 @@ def _escaping(write_rows: Callable[..., None]) -> Callable[..., None]:
 def escape_locust_csv() -> None:
     """From now on, in this process."""
     for owner, name in ROW_WRITERS:
-        setattr(owner, name, _escaping(getattr(owner, name)))
+        wrap(owner, name, _escaping)

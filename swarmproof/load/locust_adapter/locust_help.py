@@ -11,7 +11,7 @@ its own options only.
 """
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from types import ModuleType
 from typing import Any, Final
 
@@ -44,14 +44,13 @@ class _WaitForPlugins:
 def _import_locustfiles_first() -> None:
     from locust import argument_parser
 
-    get_parser: Callable[..., Any] = argument_parser.get_parser
+    from swarmproof.load.locust_adapter.patches import Function, around, unwrap
 
-    def get_whole_parser(*arguments: Any, **named: Any) -> Any:
-        argument_parser.get_parser = get_parser
+    @around(argument_parser, "get_parser")
+    def get_whole_parser(get_parser: Function, *arguments: Any, **named: Any) -> Any:
+        unwrap(argument_parser, "get_parser")
         _import_locustfiles(argument_parser)
         return get_parser(*arguments, **named)
-
-    argument_parser.get_parser = get_whole_parser
 
 
 def _import_locustfiles(argument_parser: Any) -> None:

@@ -6,21 +6,21 @@ from typing import Any
 from locust.runners import Runner
 from locust.stats import StatsError
 
+from swarmproof.load.locust_adapter.patches import Function, around, wrap
+
 
 def filter_errors(clean: Callable[[str], str]) -> None:
     """Pass failure messages and tracebacks through `clean`. Request names are left alone."""
-    parse_error, to_name, log_exception = StatsError.parse_error, StatsError.to_name, Runner.log_exception
+    wrap(StatsError, "parse_error", lambda parse_error: lambda error: clean(parse_error(error)))
 
-    def clean_name(self: StatsError) -> str:
+    @around(StatsError, "to_name")
+    def clean_name(to_name: Function, self: StatsError) -> str:
         start = f"{self.method} {self.name}: "
         return start + clean(to_name(self).removeprefix(start))
 
-    def log_clean(self: Runner, node_id: str, msg: str, formatted_tb: str) -> None:
+    @around(Runner, "log_exception")
+    def log_clean(log_exception: Function, self: Runner, node_id: str, msg: str, formatted_tb: str) -> None:
         log_exception(self, node_id, clean(msg), clean(formatted_tb))
-
-    StatsError.parse_error = staticmethod(lambda error: clean(parse_error(error)))  # type: ignore[method-assign]
-    StatsError.to_name = clean_name  # type: ignore[method-assign]
-    Runner.log_exception = log_clean  # type: ignore[method-assign]
 
 
 def edit_template_arguments(web_ui: Any, edit: Callable[[dict[str, Any]], None]) -> None:

@@ -1,8 +1,9 @@
 """Inspects and extends Locust's command line and configuration file parsers."""
 
 from collections.abc import Callable
-from functools import partialmethod
 from typing import Any
+
+from swarmproof.load.locust_adapter.patches import Function, around, wrap
 
 
 def actions_of(parser: Any) -> list[Any]:
@@ -51,13 +52,12 @@ def intercept_parsing(
     """
     from locust import argument_parser
 
-    arguments: Any = argument_parser.LocustArgumentParser
-    files: Any = argument_parser.LocustConfigParser
-    read = files.parse
-
-    def read_filtered(self: Any, stream: Any) -> dict[str, Any]:
+    @around(argument_parser.LocustConfigParser, "parse")
+    def read_filtered(read: Function, self: Any, stream: Any) -> dict[str, Any]:
         return {key: value for key, value in read(self, stream).items() if applies(key, stream.name)}
 
-    arguments.parse_known_args = partialmethod(parse, arguments.parse_known_args)
-    arguments.error = staticmethod(error)
-    files.parse = read_filtered
+    @around(argument_parser.LocustArgumentParser, "parse_known_args")
+    def parse_known_args(original: Function, self: Any, *arguments: Any, **named: Any) -> Any:
+        return parse(self, original, *arguments, **named)
+
+    wrap(argument_parser.LocustArgumentParser, "error", lambda _: lambda _parser, message: error(message))

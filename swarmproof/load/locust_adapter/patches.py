@@ -25,7 +25,8 @@ def wrap(owner: Any, name: str, make: Callable[[Function], Function]) -> None:
     original = getattr(owner, name)
     wrapper = functools.wraps(original)(make(original))
     _patches[owner, name] = _Patch(make.__module__, original)
-    setattr(owner, name, staticmethod(wrapper) if isinstance(vars(owner).get(name), staticmethod) else wrapper)
+    is_static = isinstance(vars(owner).get(name), staticmethod | classmethod)  # `original` has its class already
+    setattr(owner, name, staticmethod(wrapper) if is_static else wrapper)
 
 
 def around(owner: Any, name: str) -> Callable[[Function], None]:

@@ -3,9 +3,11 @@
 import gc
 import os
 from collections.abc import Callable
-from functools import cache, partial
+from functools import cache
 from importlib import import_module, metadata
 from typing import Any
+
+from swarmproof.load.locust_adapter.patches import Function, around, unwrap, wrap
 
 
 def import_locust_quickly(*modules: str) -> None:
@@ -16,13 +18,13 @@ def import_locust_quickly(*modules: str) -> None:
     """
     find: Any = metadata.entry_points
     find_all = cache(find)
-    metadata.entry_points = lambda **wanted: find_all().select(**wanted) if wanted else find()
+    wrap(metadata, "entry_points", lambda _: lambda **wanted: find_all().select(**wanted) if wanted else find())
     gc.disable()
     try:
         try:
             import_module("locust")
         finally:
-            metadata.entry_points = find
+            unwrap(metadata, "entry_points")
         for module in ("locust.main", *modules):
             import_module(module)
         gc.freeze()
@@ -32,10 +34,9 @@ def import_locust_quickly(*modules: str) -> None:
 
 def load_without_working_directory() -> None:
     """Locust puts the working directory before everything else on the path when it loads a scenario."""
-    locust_main: Any = import_module("locust.main")
-    load: Callable[[str], Any] = locust_main.load_locustfile
 
-    def load_from_its_folder(path: str) -> Any:
+    @around(import_module("locust.main"), "load_locustfile")
+    def load_from_its_folder(load: Function, path: str) -> Any:
         here = os.getcwd()
         os.chdir(os.path.dirname(path))
         try:
@@ -43,10 +44,10 @@ def load_without_working_directory() -> None:
         finally:
             os.chdir(here)
 
-    locust_main.load_locustfile = load_from_its_folder
-
 
 def wrap_logging_setup(setup: Callable[..., None]) -> None:
     """Locust will call `setup(original, ...)` to configure logging."""
-    locust_main: Any = import_module("locust.main")
-    locust_main.setup_logging = partial(setup, locust_main.setup_logging)
+
+    @around(import_module("locust.main"), "setup_logging")
+    def setup_logging(original: Function, *arguments: Any, **named: Any) -> None:
+        setup(original, *arguments, **named)

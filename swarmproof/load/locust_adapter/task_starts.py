@@ -14,6 +14,7 @@ from gevent import GreenletExit, getcurrent
 from locust.exception import StopTest, StopUser
 from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 
+from swarmproof.load.locust_adapter.patches import unwrap, wrap
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 
 #: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
@@ -73,19 +74,15 @@ class _Part:
 #: Returns None for a user that keeps its own pace.
 Enrol = Callable[[Any], GreenletSchedule | None]
 
-#: Locust's methods, or a plugin's, while they are replaced.
-_replaced: dict[str, Any] = {}
-
 
 def schedule_tasks(enrol: Enrol | None) -> None:
     """Call `enrol(user)` before each user's first task, and follow what it returns. None restores Locust's methods."""
-    owner: Any = TaskSet
-    if _replaced:
-        owner.execute_next_task, owner.wait = _replaced.pop("execute"), _replaced.pop("wait")
+    unwrap(TaskSet, "execute_next_task")
+    unwrap(TaskSet, "wait")
     if enrol is not None:
         inherit("task_part", lambda part: _Part(part.task, is_early=bool(part.lateness_ns(monotonic_ns()))))
-        _replaced.update(execute=owner.execute_next_task, wait=owner.wait)
-        owner.execute_next_task, owner.wait = _on_schedule(owner.execute_next_task, enrol), _unless_between(owner.wait)
+        wrap(TaskSet, "execute_next_task", lambda execute: _on_schedule(execute, enrol))
+        wrap(TaskSet, "wait", _unless_between)
 
 
 def _on_schedule(execute: Callable[[Any], None], enrol: Enrol) -> Callable[[Any], None]:

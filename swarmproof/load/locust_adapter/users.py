@@ -1,12 +1,14 @@
 """The state, task set and think time of a Locust user."""
 
-import functools
 from collections.abc import Callable
 from typing import Any, Final
 
+import gevent
 from gevent import getcurrent
 from locust import User
 from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, TaskSet
+
+from swarmproof.load.locust_adapter import patches
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
 RUNNING: Final = LOCUST_STATE_RUNNING
@@ -27,15 +29,12 @@ def set_state(user: Any, state: str) -> None:
 
 def note_stopped_users() -> None:
     """Mark the greenlets of users that are stopped from outside, as in a ramp-down. Call it once in a process."""
-    stop = User.stop
 
-    @functools.wraps(stop)
-    def noting_stop(self: Any, force: bool = False) -> Any:
+    @patches.around(User, "stop")
+    def noting_stop(stop: patches.Function, self: Any, force: bool = False) -> Any:
         if self._greenlet not in (None, getcurrent()):
             self._greenlet.was_told_to_stop = True
         return stop(self, force)
-
-    User.stop = noting_stop  # type: ignore[method-assign]
 
 
 def was_told_to_stop(greenlet: Any) -> bool:
@@ -74,7 +73,30 @@ def never_thinks(user_class: Any) -> bool:
 
 def wrap_sleep(wrap: Callable[[Sleep], Sleep]) -> None:
     """Replace the method in which all think time passes with `wrap(original)`; Locust has no event for it."""
-    original = getattr(TaskSet._sleep, "locust_sleep", TaskSet._sleep)
-    sleep: Any = wrap(original)
-    sleep.locust_sleep = original
-    TaskSet._sleep = sleep  # type: ignore[method-assign]
+    patches.unwrap(TaskSet, "_sleep")
+    patches.wrap(TaskSet, "_sleep", wrap)
+
+
+def _paced(locust_sleep: Sleep, pace_class: type[Any]) -> Sleep:
+    def _sleep(self: Any, seconds: float) -> None:
+        user = self.user
+        pace: Any = getattr(user, "pace", None)
+        if not isinstance(pace, pace_class):  # a user class of somebody else's may have a `pace` of its own
+            locust_sleep(self, seconds)
+        elif pace.wait_for_turn():
+            pass
+        elif seconds > 0 or not pace.has_yielded:
+            pace.think(seconds)
+            if getattr(user, "is_being_killed", False):
+                gevent.sleep(0)  # the kill is queued: it must arrive here, not in the middle of the next request
+        else:
+            # "No think time" is a turn for the others, which the last request has given them; a second one
+            # would cost a tenth of a round trip and take this caller's request out of the common send.
+            pace.has_yielded = False
+
+    return _sleep
+
+
+def think_by_pace(pace_class: type[Any]) -> None:
+    """Leave the think time of each user whose `pace` is of this class to that."""
+    wrap_sleep(lambda original: _paced(original, pace_class))

@@ -29,7 +29,7 @@ from gevent import getcurrent
 from greenlet import greenlet as _Greenlet
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.locust_adapter.users import Sleep, wrap_sleep
+from swarmproof.load.locust_adapter.users import think_by_pace
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
 from swarmproof.records.recorder import recorder
@@ -224,24 +224,4 @@ def end_wait() -> int:
     return now_ns
 
 
-def _measuring_think_time(locust_sleep: Sleep) -> Sleep:
-    def _sleep(self: Any, seconds: float) -> None:
-        user = self.user
-        pace = getattr(user, "pace", None)
-        if not isinstance(pace, Pace):  # a user class of somebody else's may have a `pace` of its own
-            locust_sleep(self, seconds)
-        elif pace.wait_for_turn():
-            pass
-        elif seconds > 0 or not pace.has_yielded:
-            pace.think(seconds)
-            if getattr(user, "is_being_killed", False):
-                gevent.sleep(0)  # the kill is queued: it must arrive here, not in the middle of the next request
-        else:
-            # "No think time" is a turn for the others, which the last request has given them; a second one
-            # would cost a tenth of a round trip and take this caller's request out of the common send.
-            pace.has_yielded = False
-
-    return _sleep
-
-
-wrap_sleep(_measuring_think_time)
+think_by_pace(Pace)

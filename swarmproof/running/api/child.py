@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from swarmproof.core.redaction import redact, remember
 from swarmproof.core.registry import plugin_failure
+from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.running.api.startup import import_supervisor
@@ -103,4 +104,5 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
 
 
 if __name__ == "__main__":
+    redact_logs()
     run_as_program(_serve)

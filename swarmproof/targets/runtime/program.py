@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.core.redaction import remember_process
-from swarmproof.core.redaction.streams import redact_streams
+from swarmproof.core.redaction.streams import redact_writes
 from swarmproof.targets.runtime.ending import Terminated, install_signal_handlers
 from swarmproof.targets.runtime.lost_output import flush_or_drop, ignore_write_errors
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
@@ -33,7 +33,7 @@ def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors
     ignore_write_errors("stderr")
     install_signal_handlers()
     remember_process()
-    redact_streams("stderr")  # standard output is left to Printer: an exported history must pass unchanged
+    redact_writes("stderr")  # standard output is left to Printer: an exported history must pass unchanged
     try:
         check_memory()
         _run_command(program, user_errors)

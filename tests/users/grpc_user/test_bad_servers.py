@@ -9,6 +9,8 @@ import gevent
 import grpc
 import pytest
 from gevent.server import StreamServer
+from google.protobuf import descriptor_pool
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from hpack import Encoder
 
 from swarmproof import GrpcUser, Ledger
@@ -239,3 +241,19 @@ def test_a_write_that_is_unsent_is_refused_and_one_that_nobody_waits_for_is_inde
         chat.cancel()
     with in_process(GrpcUser, host) as (user, _):
         assert outcome_of(lambda ref: sample.Stub(user.channel).Put(sample.Wish(key=ref))) == FAIL
+
+
+@pytest.mark.parametrize(("level", "expected"), [("NO_SIDE_EFFECTS", OK), ("IDEMPOTENT", INFO)])
+def test_a_method_that_is_declared_a_read_is_no_step(outcome_of, level, expected):
+    method = {"name": "Holen", "input_type": "Key", "output_type": "Key", "options": {"idempotency_level": level}}
+    service = {"name": "Shop", "method": [method]}
+    file = FileDescriptorProto(name=level, package=level, message_type=[{"name": "Key"}], service=[service])
+    descriptor_pool.Default().Add(file)
+
+    def body(ref):
+        for name in ("Legen", "Holen"):
+            with suppress(grpc.RpcError):
+                user.channel.unary_unary(f"/{level}.Shop/{name}")(ref.encode())
+
+    with answering(GOOD, status(Code.NOT_FOUND)) as (host, _), in_process(GrpcUser, host) as (user, _):
+        assert outcome_of(body) == expected

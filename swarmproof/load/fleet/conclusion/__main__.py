@@ -6,6 +6,7 @@ It does not import Locust, so nothing is patched.
 import sys
 from pathlib import Path
 
+from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.targets.runtime.program import run_as_program
 
 
@@ -18,4 +19,5 @@ def _conclude() -> None:
 
 
 if __name__ == "__main__":
+    redact_logs()
     run_as_program(_conclude)

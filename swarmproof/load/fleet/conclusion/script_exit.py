@@ -9,7 +9,7 @@ import logging
 import os
 import sys
 from collections.abc import Callable
-from types import ModuleType
+from types import FrameType
 from typing import Any, Final, NoReturn
 
 import gevent
@@ -19,11 +19,10 @@ from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.load.fleet.recording.script_exceptions import is_ours
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.listeners import after_listeners, listener_frame
+from swarmproof.load.locust_adapter.runtime.processes import exit_now, intercept_exit
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 
 logger = logging.getLogger("swarmproof.fleet")
-
-_exit_now: Final = os._exit
 
 
 def exit_status(code: object) -> int:
@@ -31,14 +30,6 @@ def exit_status(code: object) -> int:
     if isinstance(code, int):
         return int(code) if code % 256 or not code else 1
     return 0 if code is None else 1
-
-
-def _replace_os_exit(replacement: Callable[[int], NoReturn]) -> None:
-    """Replace `os._exit`, and the names that modules have already imported it under."""
-    for module in list(sys.modules.values()):
-        if type(module) is ModuleType and module.__name__ not in (__name__, "posix"):
-            names = vars(module)
-            names.update({name: replacement for name, value in list(names.items()) if value is _exit_now})
 
 
 class ScriptExit:
@@ -60,7 +51,7 @@ class ScriptExit:
         self._environment, self._pid, self._needs_verdict = environment, os.getpid(), needs_verdict
         after_listeners(environment.events.test_stop, self._after_test_stop)
         after_listeners(environment.events.quit, self._after_quit)
-        _replace_os_exit(self._on_os_exit)
+        intercept_exit(self._on_os_exit)
 
     def begin(self) -> None:
         """A recorded test has begun."""
@@ -131,7 +122,7 @@ class ScriptExit:
         if self._skips_cleanup:  # the script may have threads that never end
             logging.shutdown()
             flush_or_drop(sys.stdout)
-            _exit_now(self._final_code)
+            exit_now(self._final_code)
         if self._final_code != exit_status(exit_code):
             sys.exit(self._final_code)
 
@@ -146,15 +137,14 @@ class ScriptExit:
         logger.warning("there is no verdict: the locustfile ended the process before the test was checked")
         return EXIT_UNKNOWN
 
-    def _on_os_exit(self, status: int) -> NoReturn:
-        caller = sys._getframe().f_back
+    def _on_os_exit(self, status: int, caller: FrameType | None) -> NoReturn:
         if self._pid != os.getpid() or (caller is not None and is_ours(caller)):
-            _exit_now(status)
+            exit_now(status)
         is_deferrable = self._has_begun and self._final_code is None and (self._is_stopping or not self._is_worker)
         if is_deferrable and (listener := listener_frame(caller)) and not is_ours(listener):
             self._skips_cleanup = True
             raise SystemExit(status)
-        _exit_now(exit_status(status) or self._instead_of_zero())
+        exit_now(exit_status(status) or self._instead_of_zero())
 
 
 script_exit: Final = ScriptExit()

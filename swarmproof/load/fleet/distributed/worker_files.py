@@ -20,9 +20,9 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.distributed.path_watch import LIST, MATCH, READ, WRITE, watch_paths
 from swarmproof.load.fleet.startup.used_files import is_installed
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.locust_adapter.runtime.path_watch import LIST, MATCH, READ, WRITE, watch_paths
 from swarmproof.records.run.load_info import LoadInfo
 
 _MESSAGE: Final = "swarmproof_worker_files"

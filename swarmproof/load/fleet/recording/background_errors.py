@@ -5,21 +5,16 @@ one is kept until it is raised again, which gives it a new traceback, or until n
 """
 
 import functools
-import logging
-import sys
-import threading
 import time
 import traceback
 import weakref
 from collections import deque
 from collections.abc import Callable
-from concurrent.futures import Future
 from dataclasses import dataclass
 from types import FrameType, TracebackType
 from typing import Any, Final
 
 import gevent
-from gevent.hub import Hub
 
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
 from swarmproof.load.fleet.recording.script_exceptions import (
@@ -33,6 +28,12 @@ from swarmproof.load.fleet.recording.script_exceptions import (
 from swarmproof.load.locust_adapter.frames import is_locusts
 from swarmproof.load.locust_adapter.http_clients.in_flight import record_unreported
 from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.locust_adapter.runtime.exceptions import (
+    watch_asyncio,
+    watch_futures,
+    watch_greenlets,
+    watch_threads,
+)
 from swarmproof.records.measurements.evidence import Evidence, Place
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
@@ -84,10 +85,11 @@ class BackgroundErrors:
         """Install the hooks, once. They leave the usual tracebacks and exit codes alone."""
         if self._hub is None:
             self._hub = gevent.get_hub()
-            _watch_greenlets(self.add, lambda error: self.on_exit(error))  # noqa: PLW0108  # it is set later
-            _watch_threads(self.add)
-            _watch_futures(self.add)
-            _watch_asyncio(self.add)
+            watch_greenlets(self.add, lambda error, tb: _has_frame(tb, is_users) and self.on_exit(error))
+            # A library's finalizer says nothing about the test.
+            watch_threads(self.add, lambda tb: _has_frame(tb, is_users) or _has_frame(tb, is_ours))
+            watch_futures(self.add, _note_fetched)
+            watch_asyncio(self.add)
 
     def add(self, error: BaseException | None, holder: Any = None) -> None:
         """Note an exception that has ended something. Without `holder`, it cannot be fetched."""
@@ -199,88 +201,13 @@ def _count(failure: _Failure) -> None:
     listener_errors.record(note)
 
 
-_Add = Callable[..., None]
+def _has_frame(tb: TracebackType | None, matches: Callable[[FrameType], bool]) -> bool:
+    return any(matches(frame) for frame, _ in traceback.walk_tb(tb))
 
 
-def _watch_greenlets(add: _Add, on_exit: Callable[[SystemExit], bool]) -> None:
-    """The hub hears of greenlets, its callbacks and timers, and the jobs of its thread pool."""
-    handle_error = Hub.handle_error
-
-    @functools.wraps(handle_error)
-    def handle(hub: Any, context: Any, kind: Any, error: Any, tb: Any) -> None:
-        is_exit = isinstance(error, SystemExit) and any(is_users(frame) for frame, _ in traceback.walk_tb(tb))
-        if is_exit and on_exit(error):
-            return
-        if not isinstance(error, hub.NOT_ERROR):
-            add(error, context if isinstance(context, gevent.Greenlet | tuple) else None)
-        handle_error(hub, context, kind, error, tb)
-
-    Hub.handle_error = handle
-
-
-def _watch_threads(add: _Add) -> None:
-    report_thread, report_unraisable = threading.excepthook, sys.unraisablehook
-
-    def on_thread(arguments: Any) -> None:
-        add(arguments.exc_value)
-        report_thread(arguments)
-
-    def on_unraisable(arguments: Any) -> None:
-        """For finalizers, and threads that `_thread` started. A library's finalizer says nothing about the test."""
-        if any(is_users(frame) or is_ours(frame) for frame, _ in traceback.walk_tb(arguments.exc_traceback)):
-            add(arguments.exc_value)
-        report_unraisable(arguments)
-
-    threading.excepthook, sys.unraisablehook = on_thread, on_unraisable
-
-
-def _watch_futures(add: _Add) -> None:
-    set_exception, exception = Future.set_exception, Future.exception
-
-    @functools.wraps(set_exception)
-    def setting(future: Future[Any], error: BaseException | None) -> None:
-        if error is not None and (error.__traceback__ or error.__cause__):  # raised, not just made to end a wait
-            add(error, future)
-        set_exception(future, error)
-
-    @functools.wraps(exception)
-    def asking(future: Future[Any], timeout: float | None = None) -> BaseException | None:
-        error, caller = exception(future, timeout), sys._getframe(1)
-        if error is not None and _package(caller) not in _RUNNERS and not is_ours(caller):
-            vars(error)["is_seen"] = True
-        return error
-
-    def logged(record: logging.LogRecord) -> bool:
-        add(record.exc_info[1] if record.exc_info else None, None)
-        return True
-
-    logging.getLogger("concurrent.futures").addFilter(logged)  # it only logs what a future's callback raises
-    Future.set_exception, Future.exception = setting, asking  # type: ignore[method-assign,assignment]
-
-
-def _watch_asyncio(add: _Add) -> None:
-    """asyncio reports a task's exception only when the task is collected, which may be never."""
-    import asyncio  # a plain load test need not wait for this import
-
-    loops: Any = asyncio.BaseEventLoop
-    create_task, report = loops.create_task, loops.default_exception_handler
-
-    def on_done(task: Any) -> None:
-        if task._log_traceback:  # `exception()` would count as fetching it
-            add(task._exception, task)
-
-    @functools.wraps(create_task)
-    def creating(loop: Any, *arguments: Any, **named: Any) -> Any:
-        task = create_task(loop, *arguments, **named)
-        task.add_done_callback(on_done)
-        return task
-
-    @functools.wraps(report)
-    def reporting(loop: Any, context: dict[str, Any]) -> None:
-        add(context.get("exception"))
-        report(loop, context)
-
-    loops.create_task, loops.default_exception_handler = creating, reporting
+def _note_fetched(error: BaseException, caller: FrameType) -> None:
+    if _package(caller) not in _RUNNERS and not is_ours(caller):
+        vars(error)["is_seen"] = True
 
 
 background_errors: Final = BackgroundErrors()

@@ -7,10 +7,10 @@ from locust import events
 from werkzeug.datastructures import ImmutableMultiDict
 
 from swarmproof.core.redaction import HIDDEN, redact, redact_data, remember, remember_process, remember_secret
-from swarmproof.core.redaction.streams import redact_streams
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import edit_template_arguments, filter_errors
 from swarmproof.load.locust_adapter.parsers import secret_names
+from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 
 #: The newest parser: it knows which options the locustfile declares with `is_secret=True`.
 _parser: Any = None

@@ -1,6 +1,5 @@
 """The responses of `catch_response=True`."""
 
-import functools
 from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any, Final
@@ -9,6 +8,7 @@ from gevent import getcurrent
 from locust import clients
 from locust.contrib import fasthttp
 
+from swarmproof.load.locust_adapter.patches import wrap
 from swarmproof.records.tracking.lineage import note_failure
 
 STOCK_CLASSES: Final = (clients.ResponseContextManager, fasthttp.ResponseContextManager)
@@ -18,16 +18,14 @@ def note_marked_failures() -> None:
     """Let groups see `failure()` at once: its event follows only when the response's block ends. Call it once."""
 
     def noting(failure: Callable[..., None]) -> Callable[..., None]:
-        @functools.wraps(failure)
         def noted(self: Any, *arguments: Any, **named: Any) -> None:
             failure(self, *arguments, **named)
             note_failure(getcurrent(), monotonic_ns())
 
         return noted
 
-    owner: Any
     for owner in STOCK_CLASSES:
-        owner.failure = noting(owner.failure)
+        wrap(owner, "failure", noting)
 
 
 def script_result(response: Any) -> bool | None:

@@ -33,19 +33,19 @@ class Scope(CallLog):
         super().__init__()
         self.blocks = blocks
         #: With the blocks in which each began: a stream's messages may follow when others are open.
-        self.attempts: dict[CallOutcome, tuple[BlockAttempt, list[Block]]] = {}
+        self.by_call: dict[CallOutcome, tuple[BlockAttempt, list[Block]]] = {}
         #: Unobserved libraries. False once the script has reported a result through the `request` event.
         self._libraries: dict[str, bool] = {}
 
     def add(self, call: CallOutcome) -> CallOutcome:
         attempt = BlockAttempt(call, len(self.blocks))
-        self.attempts[call] = attempt, self.blocks[:]
+        self.by_call[call] = attempt, self.blocks[:]
         for block in self.blocks:
             block.attempts.append(attempt)
         return super().add(call)
 
     def examine(self, call: CallOutcome, part: bytes | bytearray) -> None:
-        attempt, blocks = self.attempts[call]
+        attempt, blocks = self.by_call[call]
         for block in blocks:
             for form in block.forms:
                 if form in part:
@@ -59,15 +59,15 @@ class Scope(CallLog):
     def note_unobserved(self, client: str, *, is_related: bool = True, is_process: bool = False) -> None:
         """Add an attempt for a client whose requests cannot be seen. Unless `is_related`, it may only prepare one."""
         last = self.last
-        if last and last.kind is Kind.UNSEEN and last.path == client and self.attempts[last][0].refs:
+        if last and last.kind is Kind.UNSEEN and last.path == client and self.by_call[last][0].refs:
             return
         if is_process or self._libraries.setdefault(client, True):
-            attempt, _ = self.attempts[self.add(_unseen(client))]
+            attempt, _ = self.by_call[self.add(_unseen(client))]
             attempt.refs.update(block.ref for block in self.blocks if is_related)
 
     def drop_unobserved(self) -> None:
         while self.last and self.last.kind is Kind.UNSEEN:
-            attempt, blocks = self.attempts.pop(self.calls.pop())
+            attempt, blocks = self.by_call.pop(self.calls.pop())
             self.last = self.calls[-1] if self.calls else None
             self._libraries[attempt.path] = False  # its later calls read or close the response
             for block in blocks:

@@ -1,26 +1,31 @@
 """Notices clients whose requests cannot be observed: other processes and native HTTP libraries.
 
-They do not raise for an error status, so the normal end of their block acknowledges nothing.
+They do not raise for an error status, so the normal end of their block acknowledges nothing. That of an SQL
+driver's block does. Neither touches Python's sockets, and the types of pycurl and sqlite3 cannot be wrapped, so only a
+hook on calls tells them apart, and from a block that has merely queued its request. It runs in the first blocks at each
+place, and only if such a package is imported.
 """
 
 import functools
 import os
-import re
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-import gevent.subprocess
 from gevent import getcurrent
-from gevent.threadpool import ThreadPool
 
+from swarmproof.load.locust_adapter.runtime.call_hooks import CallHook
+from swarmproof.load.locust_adapter.runtime.jobs import intercept_native_jobs
+from swarmproof.load.locust_adapter.runtime.processes import observe_commands
 from swarmproof.workloads.ledger.recording.blocks import SCOPES, Block, Scope
-from swarmproof.workloads.ledger.recording.call_hooks import CallHook
 
 #: Packages that send HTTP past Python's sockets.
-_OPAQUE: Final = re.compile(r".*(curl|reqwest).*|primp|rnet|wreq|impit|tls_client|httpr")
-#: Other HTTP packages. `wire` should see their requests, so their use without one means that it did not.
-_HTTP: Final = re.compile(r"(?!(http|geventhttpclient|httptools)$).*http.*|niquests|j?h2|qh3|aioquic")
+_OPAQUE: Final = frozenset(
+    {"pycurl", "curl_cffi", "acurl", "cycurl", "pyreqwest", "primp", "rnet", "wreq", "impit", "tls_client", "httpr"}
+)
+#: HTTP clients whose requests are seen, unless they use one of these event loops or implementations of HTTP/3.
+_HTTP: Final = frozenset({"aiohttp", "httpx", "niquests", "qh3", "aioquic"})
+_TRANSPORTS: Final = frozenset({"uvloop", "qh3", "aioquic"})
 #: Programs that are no HTTP clients, and whose exit code reports a failure.
 _DATABASE_SHELLS: Final = frozenset({"psql", "mysql", "mariadb", "sqlite3", "redis-cli", "valkey-cli", "mongosh"})
 
@@ -28,11 +33,8 @@ _DATABASE_SHELLS: Final = frozenset({"psql", "mysql", "mariadb", "sqlite3", "red
 @functools.lru_cache(maxsize=1)
 def _packages(_modules: int) -> frozenset[str]:
     names = {name for name in list(sys.modules) if "." not in name}
-    return frozenset(name for name in names if _is_http(name) or _is_driver(name))
-
-
-def _is_http(package: str) -> bool:
-    return bool(_OPAQUE.fullmatch(package) or _HTTP.fullmatch(package))
+    clients = _OPAQUE | _HTTP if names & _TRANSPORTS else _OPAQUE
+    return frozenset(name for name in names if name in clients or _is_driver(name))
 
 
 def _is_driver(package: str) -> bool:
@@ -49,11 +51,11 @@ def note_use(scope: Scope, package: str) -> None:
     """Record that the blocks of `scope` have used one of `imported_packages`."""
     if scope.is_covered:
         return
-    if _OPAQUE.fullmatch(package):
+    if package in _OPAQUE:
         scope.note_unobserved(package)
         return
     for block in scope.blocks:
-        if _is_http(package):
+        if package in _HTTP:
             block.http_package = package
         else:
             block.has_sent = True
@@ -78,12 +80,12 @@ class CallWatch:
     def add(self, block: Block, *, only_native: bool) -> None:
         """Watch until `discard`, if any of the packages is imported or, with `only_native`, a native HTTP client."""
         self._packages = packages = imported_packages()
-        if not any(map(_OPAQUE.fullmatch, packages) if only_native else packages):
+        if not (packages & _OPAQUE if only_native else packages):
             return
         if self._hook.start():
             self._blocks.add(block)
         else:  # the user's profiler must stay, so assume the worst
-            block.http_package = min(filter(_is_http, packages), default="")
+            block.http_package = min(packages & (_OPAQUE | _HTTP), default="")
 
     def discard(self, block: Block) -> None:
         """Stop watching for this block."""
@@ -92,26 +94,21 @@ class CallWatch:
             if not self._blocks:
                 self._hook.stop()
 
-    def in_native_threads(self, spawn: Callable[..., Any]) -> Callable[..., Any]:
-        """Wrap `ThreadPool.spawn`, where scripts put the clients that would block gevent."""
+    def in_native_thread(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        """Watch a job of gevent's thread pool, where scripts put the clients that would block it."""
+        scope = SCOPES.get(getcurrent())
+        if scope is None or self._blocks.isdisjoint(scope.blocks):
+            return function
 
-        @functools.wraps(spawn)
-        def spawn_watched(pool: Any, function: Any, /, *arguments: Any, **named: Any) -> Any:
-            scope = SCOPES.get(getcurrent())
-            if scope is None or self._blocks.isdisjoint(scope.blocks):
-                return spawn(pool, function, *arguments, **named)
+        def run(*arguments: Any, **named: Any) -> Any:
+            self._thread_scopes[getcurrent()] = scope
+            try:
+                with self._hook.in_this_thread():
+                    return function(*arguments, **named)
+            finally:
+                del self._thread_scopes[getcurrent()]
 
-            def run() -> Any:
-                self._thread_scopes[getcurrent()] = scope
-                try:
-                    with self._hook.in_this_thread():
-                        return function(*arguments, **named)
-                finally:
-                    del self._thread_scopes[getcurrent()]
-
-            return spawn(pool, run)
-
-        return spawn_watched
+        return run
 
 
 CALLS: Final = CallWatch()
@@ -133,21 +130,8 @@ def _note_process(command: Any) -> None:
         scope.note_unobserved(f"the process {program}".strip(), is_related=is_related, is_process=True)
 
 
-def _on_audit(event: str, arguments: tuple[Any, ...]) -> None:
-    if event == "os.system":
-        _note_process(arguments[0])
-
-
 @functools.cache
 def notice_opaque_clients() -> None:
     """Notice the processes and native threads of blocks from now on, in this process."""
-    start = gevent.subprocess.Popen.__init__
-
-    @functools.wraps(start)
-    def start_noticed(process: Any, args: Any, *arguments: Any, **named: Any) -> None:
-        _note_process(args)
-        start(process, args, *arguments, **named)
-
-    gevent.subprocess.Popen.__init__ = start_noticed
-    ThreadPool.spawn = CALLS.in_native_threads(ThreadPool.spawn)
-    sys.addaudithook(_on_audit)
+    observe_commands(_note_process)
+    intercept_native_jobs(CALLS.in_native_thread)

@@ -63,7 +63,11 @@ WATCHED_BLOCKS: Final = 20
 
 @dataclass(slots=True)
 class Usual:
-    """What earlier blocks at one place in the script have done. A block that does less was left early."""
+    """What earlier blocks at one place in the script have done. A block that does less was left early.
+
+    Without it, a `return` between the login and the order would be a lost write, and a read-back that raises because
+    the order is lost would excuse the loss.
+    """
 
     #: The highest `Write._evidence`.
     evidence: int = 0

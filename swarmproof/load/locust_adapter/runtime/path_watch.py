@@ -3,13 +3,14 @@
 It sees what Python audits, and `os.stat` and its relatives, which `exists` calls. It does not see what C code opens.
 """
 
-import functools
 import os
 import sys
 import threading
 from collections.abc import Callable
 from types import FrameType
 from typing import Any, Final
+
+from swarmproof.load.locust_adapter.patches import wrap
 
 #: The kinds of use. READ includes looking for a path. The path of MATCH is a pattern.
 READ: Final = "read"
@@ -50,7 +51,6 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
                 report(kind, path, caller)
 
     def watched(function: Any) -> Any:
-        @functools.wraps(function)
         def call(path: Any, *arguments: Any, **options: Any) -> Any:
             is_watched = not is_finalizing() and options.get("dir_fd") is None
             if is_watched and _module_of(caller := sys._getframe(1)) != "glob":
@@ -63,7 +63,8 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
         return call
 
     sys.addaudithook(on_event)
-    os.stat, os.lstat, os.access = map(watched, (os.stat, os.lstat, os.access))
+    for name in ("stat", "lstat", "access"):
+        wrap(os, name, watched)
 
 
 def _module_of(frame: FrameType) -> str:

@@ -5,7 +5,7 @@ import sys
 
 SCRIPT = """
 import json, sqlite3, gevent
-from swarmproof.workloads.ledger.recording.call_hooks import CallHook
+from swarmproof.load.locust_adapter.runtime.call_hooks import CallHook
 
 def wait():
     gevent.sleep(60)

@@ -1,0 +1,117 @@
+"""Every foreign function that a test replaces is listed here, and has one wrapper, which is in the adapter."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+from swarmproof.load.locust_adapter import patches
+
+WRAPPED = {
+    "asyncio.base_events.BaseEventLoop": "create_task default_exception_handler",
+    "concurrent.futures._base.Future": "exception set_exception",
+    "concurrent.futures.thread.ThreadPoolExecutor": "submit",
+    "configargparse.DefaultConfigFileParser": "parse",
+    "configargparse": "already_on_command_line",
+    "gevent._socket3.socket": "connect connect_ex recv recv_into send sendmsg",
+    "gevent.hub.Hub": "handle_error",
+    "gevent.ssl.SSLSocket": "read send write",
+    "gevent.subprocess.Popen": "__init__",
+    "gevent.threadpool.ThreadPool": "spawn",
+    "geventhttpclient.client.HTTPClient": "request",
+    "geventhttpclient.connectionpool.ConnectionPool": "get_socket release_socket",
+    "geventhttpclient.response.HTTPSocketPoolResponse": "read readline",
+    "http.client.HTTPConnection": "endheaders getresponse putrequest send",
+    "http.client.HTTPResponse": "read read1 readinto readline",
+    "locust.clients.HttpSession": "request",
+    "locust.clients.ResponseContextManager": "__exit__ failure",
+    "locust.contrib.fasthttp.FastHttpSession": "request",
+    "locust.contrib.fasthttp.LocustUserAgent": "_handle_error",
+    "locust.contrib.fasthttp.ResponseContextManager": "__exit__ failure",
+    "locust.event.EventHook": "fire",
+    "locust.html": "render_template_from",
+    "locust.runners.Runner": "log_exception",
+    "locust.runners.WorkerRunner": "__init__ handle_message",
+    "locust.stats.StatsCSV": "_exceptions_data_rows _failures_data_rows _requests_data_rows",
+    "locust.stats.StatsCSVFileWriter": "_stats_history_data_rows close_files stats_writer",
+    "locust.stats.StatsError": "parse_error to_name",
+    "locust.user.task.TaskSet": "_sleep execute_next_task wait",
+    "locust.user.users.User": "stop",
+    "logging.Handler": "format",
+    "os": "_exit",
+    "requests.sessions.Session": "send",
+    "ssl.SSLObject": "read write",
+    "sys": "unraisablehook",
+    "threading": "excepthook",
+    "urllib3.connectionpool.HTTPConnectionPool": "urlopen",
+    "urllib3.response.HTTPResponse": "_error_catcher",
+    "urllib3.util.retry.Retry": "increment",
+}
+#: Another name of `os._exit`, a function that not every Locust has, and two methods that are added.
+OPTIONAL = {
+    "gevent.os._exit",
+    "locust.argument_parser.default_args_dict",
+    "locust.contrib.fasthttp.FastResponse.iter_events",
+    "requests.models.Response.iter_events",
+}
+#: Wrapped only for workers in pods, and when swarmproof starts Locust. httpx adds three if the script imports it.
+SOMETIMES = {
+    "os": "access lstat stat",
+    "locust.main": "load_locustfile setup_logging",
+    "locust.argument_parser.LocustArgumentParser": "error parse_known_args",
+    "locust.argument_parser.LocustConfigParser": "parse",
+}
+SCRIPT = """
+import __main__, colorsys, functools, locust, swarmproof
+from swarmproof import Ledger, Resource, invariant
+from swarmproof.load.locust_adapter import parsers, startup
+from swarmproof.load.locust_adapter.runtime import path_watch
+
+orders = Ledger("orders", read=lambda client: [])
+Resource("/notes/{id}", create="POST /notes", fields=["text"])
+
+@invariant
+def holds(client):
+    pass
+
+class Customer(locust.User):
+    @locust.task
+    def order(self):
+        with swarmproof.group("order"), orders.write():
+            pass
+        path_watch.watch_paths(lambda _: False, print)
+        parsers.intercept_parsing(print, print, print)
+        startup.load_without_working_directory()
+        startup.wrap_logging_setup(print)
+        for name in ("rgb_to_hls", "rgb_to_hsv", "rgb_to_hsv"):  # the two mistakes that must be found
+            setattr(colorsys, name, functools.wraps(getattr(colorsys, name))(lambda: None))
+        __main__.report()
+"""
+
+
+@pytest.mark.further
+def test_each_foreign_function_is_wrapped_once_by_the_adapter(tmp_path):
+    (tmp_path / "locustfile.py").write_text(SCRIPT)
+    program = Path(__file__).with_name("patched_functions.py")
+    options = ["--headless", "-t", "60s", "--rate", "50", "--csv", "out", "--html", "out.html"]
+    subprocess.run([sys.executable, "-P", program, *options], cwd=tmp_path, check=True, timeout=120)
+    changes = json.loads((tmp_path / "changes.json").read_text())
+    assert changes.pop("colorsys.rgb_to_hls") == {"is_once": True, "is_in_adapter": False}
+    assert not changes.pop("colorsys.rgb_to_hsv")["is_once"]
+    assert not {name: change for name, change in changes.items() if not all(change.values())}
+    listed = {f"{owner}.{name}" for owner, names in (*WRAPPED.items(), *SOMETIMES.items()) for name in names.split()}
+    assert changes.keys() - OPTIONAL == listed
+
+
+def test_a_second_module_cannot_wrap_a_function():
+    library = ModuleType("library")
+    library.size = len
+    patches.wrap(library, "size", lambda size: lambda items: size(items) + 1)
+    with pytest.raises(RuntimeError):
+        patches.around(library, "size")(json.dumps)
+    assert library.size("ab") == 3
+    patches.unwrap(library, "size")
+    assert library.size is len
