@@ -142,8 +142,9 @@ class MetricStore:
         return self._infos.get(name)
 
     def all(self) -> list[MetricInfo]:
-        """Return the script's groups and metrics, then the built-in ones, by kind and name."""
-        return sorted(self._infos.values(), key=lambda one: (_KINDS.index(one.kind), one.name))
+        """Return those with values: the script's groups and metrics, then the built-in ones, by kind and name."""
+        used = (info for info in self._infos.values() if any(info.counts))
+        return sorted(used, key=lambda info: (_KINDS.index(info.kind), info.name))
 
     def values(self, name: str, stretches: Iterable[tuple[int, int]]) -> Values:
         """Return the values of one name in these seconds [start, end)."""

@@ -148,6 +148,13 @@ class MetricRecorder:
         for _ in self.parts():
             pass
         series, self._taken = self._taken, []
+        # A limit on a counter that stays unused must find it, unlike a misspelt name.
+        listed = {name for name, *_ in series}
+        series += [
+            [redact(name), first.unit, METRIC, COMPLETE, []]
+            for name, (first, *_) in self._of_script.items()
+            if first.kind == METRIC and name not in listed and self._is_protected(name)
+        ]
         dropped = {kind: overflow.dropped for kind, overflow in self._overflows.items() if overflow.dropped}
         for kind in dropped:
             self._overflows[kind].dropped = 0

@@ -23,7 +23,7 @@ from swarmproof.judge.history import read_history
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.during import Period
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
-from swarmproof.records.measurements.metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
+from swarmproof.records.measurements.metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED, MetricRecorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison import gate
 from swarmproof.report.comparison.compared_metrics import compared_metrics
@@ -95,6 +95,48 @@ def test_a_limit_that_does_not_fit_is_not_evaluated(text: str) -> None:
 def test_a_limit_that_fits_nothing_is_refused(text: str) -> None:
     with pytest.raises(ThresholdError):
         limit(text)
+
+
+@pytest.mark.parametrize("text", ["count{x} < 5ms", "count > 5/s", "sum < 5", "sum{x} < 5%", "count{x} > 9 abort"])
+def test_a_total_that_cannot_be_meant_is_refused(text: str) -> None:
+    with pytest.raises(ThresholdError):
+        limit(text)
+
+
+@pytest.mark.parametrize(
+    ("values", "text", "verdict"),
+    [
+        ([0, 1], "rate{x} > 0.95", "unknown"),
+        ([0], "rate{x} < 0.1", "unknown"),
+        ([1], "rate{x} < 0.1", "unknown"),
+        ([0, 1], "mean{x} > 0.95", "missed"),
+        ([0, 1], "rate{x} > 0.95/s", "valid"),
+        ([0, 1], "rate{x} > 1.5", "valid"),
+        ([0, 1], "rate{x} over 5s > 0", "valid"),
+        ([1], "rate{x} > 0.5", "valid"),
+        ([0, 0.5], "rate{x} > 0.5", "valid"),
+        ([0, 7], "rate{x} < 0.5", "missed"),
+        ([0, 7], "sum{x} <= 140", "valid"),
+        ([0, 7], "sum{x} < 140", "missed"),
+        ([0, 7], "count{x} over 2s >= 4", "valid"),
+        ([0, 7], "count{x} > 40", "missed"),
+        ([0, 7], "count{x} after faults < 1", "missed"),
+        ([1], "count{/} >= 20", "valid"),
+        ([1], "count > 20", "missed"),
+        ([1], "sum{/} < 5s", "unknown"),
+        ([1], "count{unused} < 1", "valid"),
+        ([1], "sum{unused} < 1", "valid"),
+        ([1], "rate{unused} < 0.1/s", "valid"),
+        ([1], "max{unused} < 1", "missed"),
+        ([1], "count{misspelt} < 1", "missed"),
+    ],
+)
+def test_rates_shares_and_totals(values: list[float], text: str, verdict: str) -> None:
+    store, recorder = add(run(), "x", values), MetricRecorder(lambda _: True)
+    recorder.of_script("unused", "", METRIC)
+    store.metrics.add(recorder.take())
+    case = Case(read_history(()), latency=store, facts={"thresholds": dict([split_limit(text)])})
+    assert thresholds.check(case).verdict == verdict
 
 
 def test_a_name_of_both_a_request_and_a_group_needs_a_prefix() -> None:

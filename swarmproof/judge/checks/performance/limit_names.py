@@ -6,7 +6,7 @@ from typing import Final
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo, Values
-from swarmproof.records.measurements.metrics import BUILT_IN, GROUP
+from swarmproof.records.measurements.metrics import BUILT_IN, GROUP, METRIC
 
 #: These say which is meant where a request and a metric have the same name.
 METRIC_PREFIX: Final = "metric:"
@@ -113,6 +113,8 @@ def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str
         return f"values of {info.name} were dropped, because the script has too many metrics; use fewer names"
     if info.is_mixed:
         return f"{info.name} was recorded with different units or kinds"
+    if figure == "sum" and info.kind != METRIC:
+        return f"only a Metric has a sum; limit the mean or the count of {info.name}"
     if figure == "unknown_ratio" or (figure == "fail_ratio" and info.kind != GROUP):
         return f"{info.name} has no {figure}; limit that of its requests"
     return ""

@@ -31,7 +31,7 @@ from swarmproof.records.measurements.during import (
 )
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.metric_store import Values
+from swarmproof.records.measurements.metric_store import MetricInfo, Values
 from swarmproof.records.run.span import Span
 
 #: Seconds [start, end) of the monotonic clock.
@@ -61,9 +61,11 @@ PERCENTILES: Final = {
 }
 RECOVERY: Final = "recovery"
 MEMORY: Final = "memory"
-METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", "fail_ratio", "unknown_ratio", RECOVERY, MEMORY)
 RATIOS: Final = ("fail_ratio", "unknown_ratio")
-NOT_TIMES: Final = ("rate", *RATIOS)
+#: These grow with the length of the load.
+TOTALS: Final = ("count", "sum")
+METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", *TOTALS, *RATIOS, RECOVERY, MEMORY)
+NOT_TIMES: Final = ("rate", "count", *RATIOS)
 
 #: A metric and a request name. The name may contain anything and ends at the last brace, unless a second limit follows.
 SUBJECT: Final = (
@@ -109,6 +111,11 @@ class Limit:
     @property
     def is_upper(self) -> bool:
         return self.sign in ("<", "<=")
+
+    @property
+    def awaits_total(self) -> bool:
+        """Whether it demands a total that only the whole run can reach."""
+        return self.metric in TOTALS and not self.is_upper and self.window_s is None
 
     def holds(self, measured: float) -> bool:
         return {
@@ -162,8 +169,15 @@ def misfit(limit: Limit) -> str:
             return f"a ratio is at most 1, or 100%{meant}"
     elif limit.metric == "rate":
         if limit.unit not in (None, "/s"):
-            other = "'fail_ratio < 5%' limits a share" if limit.unit == "%" else "'p99 < 100ms' limits a time"
+            share = "'fail_ratio < 5%' limits a share, as does the mean of a metric of 0 and 1"
+            other = share if limit.unit == "%" else "'p99 < 100ms' limits a time"
             return f"rate is in requests per second; write it as {number:g}/s ({other})"
+    elif limit.metric == "count" and limit.unit is not None:
+        return f"count has no unit; write it as {number:g}"
+    elif limit.metric == "sum" and not limit.operation:
+        return "sum needs the name of a Metric, such as 'sum{tokens} > 1000'"
+    elif limit.awaits_total and limit.aborts:
+        return f"a {limit.metric} begins at 0, so a lower limit can only abort with a window, such as 'over 10s'"
     elif limit.unit in ("%", "/s"):
         if limit.operation:
             return (
@@ -182,14 +196,29 @@ def why_inapplicable(store: LatencyStore, limit: Limit) -> str:
         is_request = find_operation(store.operations(), limit.operation) is not None
         if is_request and limit.value < 0:
             return "a response time is never negative"
+        if is_request and limit.metric == "sum":
+            return "only a Metric has a sum; count gives the number of requests"
         return why_ambiguous(store.operations(), limit.operation)
     if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
-        return why
+        return why or _why_rate_is_ambiguous(limit, info)
     if info.is_time and limit.unit not in UNITS_S:
         return f"{info.name} is a time; give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
     if not info.is_time and limit.unit is not None:
         return f'{info.name} is not a time; write the limit without a unit, or give the Metric one, such as unit="ms"'
     return ""
+
+
+def _why_rate_is_ambiguous(limit: Limit, info: MetricInfo) -> str:
+    """Ask for a unit if the limit could mean the share of ones among zeros and ones, as `rate` does in k6."""
+    if limit.metric != "rate" or limit.unit is not None or limit.value > 1 or info.is_time:
+        return ""
+    values = info.values().complete
+    if values.minimum < 0 or values.maximum > 1 or values.sum != values.above(0).count:
+        return ""
+    if values.count and limit.holds(values.mean) and (values.minimum == 1 or limit.value == 0):
+        return ""  # a counter, or a test for any value at all, that would also pass as a share
+    bound = f"{{{limit.operation}}} {limit.sign} {limit.value:g}"
+    return f"write 'mean{bound}' for the share of ones, or 'rate{bound}/s' for the values per second"
 
 
 def parse(left: str, right: str) -> Limit:
@@ -351,7 +380,7 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
     With `load`, of seconds that the load did not fill only its part counts for a rate; without, all are filled. Events
     without a response time do not lower a time or a ratio.
     """
-    if why_inapplicable(store, limit):
+    if not stretches or why_inapplicable(store, limit):
         return None
     windows = [stretches] if limit.window_s is None else [[one] for one in sliding_windows(stretches, limit, load)]
     if info := find_metric(store, limit.operation):
@@ -364,7 +393,7 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
         if name is None and limit.operation is not None:
             return None
         # Users that only listen, or are still dialling, have no failed request to show that the server is gone.
-        refusals = store.final_refusals() if name is None and limit.metric in ("rate", "fail_ratio") else {}
+        refusals = store.final_refusals() if name is None and limit.metric in ("rate", "count", "fail_ratio") else {}
         values = (
             _measure(store, limit.metric, name, stretches=window, load=load, refused=refusals_in(refusals, window))
             for window in windows
@@ -387,6 +416,8 @@ def metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limi
     count = values.complete.count
     if figure == "rate":
         return count / length_s if length_s > 0 else None
+    if figure in TOTALS:
+        return count if figure == "count" else values.complete.sum
     if figure in RATIOS:
         return values.failed / (count + values.failed) if count or values.failed else None
     return values.figure(PERCENTILES.get(figure, figure), is_upper_limit=is_upper_limit)
@@ -418,7 +449,7 @@ def sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | Non
             continue
         for at in range(first, last - window_s + 1):
             yield at, at + window_s
-        if load is not None and limit.metric != "rate":
+        if load is not None and limit.metric != "rate" and (limit.is_upper or limit.metric not in TOTALS):
             yield start, first + window_s - min(1, round(load.overlap_s(start, first)))
             yield last - window_s + min(1, round(load.overlap_s(last, end))), end
 
@@ -434,8 +465,8 @@ def _measure(
 ) -> float | None:
     rows = [store.outcomes(name, start, end) for start, end in stretches]
     ok, failed, unknown = (sum(row[column] for row in rows) for column in range(3))
-    if metric == "rate":
-        length_s = total_length_s(stretches, load)
+    if metric in ("rate", "count"):
+        length_s = total_length_s(stretches, load) if metric == "rate" else 1
         sent = 0 if refused and not ok else ok + failed + unknown
         return sent / length_s if length_s else None
     failed += refused
@@ -452,7 +483,7 @@ def _measure(
 def measure_during(store: LatencyStore, limit: Limit, periods: Sequence[Period], whole: Stretch) -> float | None:
     """What a limit measures during faults. Requests just before and after a fault must not dilute it."""
     info = find_metric(store, limit.operation)
-    is_time = limit.metric not in NOT_TIMES and (info is None or info.is_time)
+    is_time = limit.metric not in (*NOT_TIMES, *TOTALS) and (info is None or info.is_time)
     if is_time and limit.window_s is None and not why_inapplicable(store, limit):
         if info is not None:
             figures = (_measure_metric(one, limit, 0) for one in values_during(store.metrics, info, periods, whole))

@@ -215,7 +215,7 @@ def _incomplete(case: "Case", limit: Limit) -> str:
     if info is None or (samples := _samples(case, limit)) is None:
         return ""
     values = samples[0].metrics.values(info.name, samples[1])
-    is_late = limit.is_upper and limit.metric != "rate" and values.incomplete.maximum > limit.value
+    is_late = limit.is_upper and limit.metric not in NOT_TIMES and values.incomplete.maximum > limit.value
     if not values.failed and not (values.unfinished and (is_late or not values.complete.count)):
         return ""
     return f" ({values.complete.count} blocks completed, {values.failed} failed, {values.unfinished} unfinished)"
@@ -231,7 +231,7 @@ def _refusals(case: "Case", limit: Limit) -> str:
 
 def _left_out(case: "Case", limit: Limit) -> str:
     """Say how many successes a time or a ratio leaves out because they have no response time."""
-    if limit.metric == "rate" or (samples := _samples(case, limit)) is None:
+    if limit.metric in ("rate", "count") or (samples := _samples(case, limit)) is None:
         return ""
     store, stretches = samples
     name = limit.operation and find_operation(store.operations(), limit.operation)

@@ -50,7 +50,7 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
         return "is missed only by a share of 100%; for one per cent write 1%" if is_bare_one else ""
     if limit.metric not in NOT_TIMES:
         return _why_weak_time(limit, whole) if limit.holds(0) else ""
-    return _why_weak_rate(limit, store, stretches) if limit.operation is None else ""
+    return _why_weak_rate(limit, store, stretches) if limit.operation is None and limit.metric == "rate" else ""
 
 
 def allows_any_share(limit: Limit) -> bool:

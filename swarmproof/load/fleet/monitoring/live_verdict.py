@@ -148,7 +148,7 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
 
 def _measured(live: Live, limit: Limit) -> float | None:
     """What the limit measures so far; None for what is only known at the end. Of a window only the newest counts."""
-    if limit.metric in (RECOVERY, MEMORY):
+    if limit.metric in (RECOVERY, MEMORY) or limit.awaits_total:
         return None
     store = live.store.measured()
     seconds = store.seconds() or range(*store.metrics.extent or (0, 0))

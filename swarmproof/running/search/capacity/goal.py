@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
 from swarmproof.judge.checks.performance.limit_names import METRIC_PREFIX, why_merged
-from swarmproof.judge.checks.performance.limits import MEMORY, Limit, read_limit
+from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, TOTALS, Limit, read_limit
 from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
@@ -130,12 +130,12 @@ def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tupl
     limits, notes = [], []
     for limit in dict.fromkeys([*of_plan, *typed]):
         is_number = _is_on_a_number(limit)
-        if limit.unit is None and limit.value >= 1 and not (is_number or limit.metric.endswith(("rate", "_ratio"))):
+        if limit.unit is None and limit.value >= 1 and not (is_number or limit.metric in (*NOT_TIMES, *TOTALS)):
             hint = f"; for a metric, write {{{METRIC_PREFIX}{limit.operation}}}" if limit.operation else ""
             if limit in typed:
                 raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
             notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
-        if not limit.needs_a_fault and limit.metric not in ("rate", MEMORY) and (limit.is_upper or is_number):
+        if not limit.needs_a_fault and limit.metric not in ("rate", *TOTALS, MEMORY) and (limit.is_upper or is_number):
             if why := why_merged(limit.operation):
                 raise PlanError(f"the threshold '{limit}' can never pass: {why}")
             limits.append(limit)
