@@ -29,6 +29,7 @@ class Chat(BaseHTTPRequestHandler):
         self.send_header("Content-Type", "text/event-stream")
         self.send_header("Transfer-Encoding", "chunked")
         self.end_headers()
+        self.send_choice({"role": "assistant", "content": ""}, None)
         time.sleep(random.uniform(0.2, 0.4))
         for _ in range(random.randint(request["max_tokens"] // 2, request["max_tokens"])):
             self.send_choice({"content": f" {random.choice(WORDS)}"}, None)
