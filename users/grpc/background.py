@@ -103,6 +103,8 @@ class BackgroundRpc(Rpc):
         self.changed.clear()
         if (life := self.life) is None:
             return bool(self.changed.wait(timeout_s))
+        if self.method.streams_requests:
+            self._begin_turn()
         life.is_awaited = True
         try:
             has_changed = bool(self.changed.wait(timeout_s))
@@ -153,7 +155,10 @@ class BackgroundRpc(Rpc):
     def _send_all(self, requests: Iterator[bytes]) -> None:
         try:
             self._wait_for_credit()
+            asked_ns = monotonic_ns()
             for number, data in enumerate(requests, 1):
+                if number == 1 and not (self.received_bytes or self.is_over):
+                    self._start_clock(asked_ns)
                 self._send(data)
                 if number % _MESSAGES_PER_TURN == 0:
                     gevent.sleep(0)
@@ -166,6 +171,22 @@ class BackgroundRpc(Rpc):
                 self.stop(Cancelled())
             elif not self.stop(UserCodeRaised(error)):
                 raise
+
+    def _start_clock(self, asked_ns: int) -> None:
+        """Leave out the time that the script took for its first message: the server had nothing to answer."""
+        now_ns = monotonic_ns()
+        if self.life is not None:
+            self.life.postpone(now_ns - asked_ns, now_ns)
+        else:
+            self.intended_ns += now_ns - asked_ns
+            self.call_ns = self.sent_ns = now_ns
+
+    def _begin_turn(self) -> None:
+        """The script has sent a message or waits for one. The silence until now was its think time, and no stall."""
+        if not self._turn_ns:
+            self._turn_ns = monotonic_ns()
+            if self.life is not None:
+                self.life.listen(self._turn_ns)
 
     def _send(self, data: bytes) -> None:
         """No data ends the request."""
@@ -203,7 +224,7 @@ class BackgroundRpc(Rpc):
 
     def _limit_silence(self) -> None:
         """The server's turn has come. A stream of responses may be quiet for any time, but not a single response."""
-        self._turn_ns = self._turn_ns or monotonic_ns()
+        self._begin_turn()
         if not (self.deadline_ns or self.method.streams_responses):
             self.connection.set_deadline(self, monotonic_ns() + self.server.timeout_ns)
 
@@ -237,7 +258,7 @@ class BackgroundRpc(Rpc):
             super()._on_messages(messages)
             return
         if (life := self.life) is not None:
-            life.partial_since_ns = 0
+            life.partial_since_ns = self._turn_ns = 0
             for _ in messages:
                 life.event(life.last_ns)
         self.messages += messages

@@ -207,6 +207,12 @@ class StreamLife:
         self._since_ns = self._listens_ns = now_ns
         self.is_set_aside = False
 
+    def postpone(self, by_ns: int, now_ns: int) -> None:
+        """The script has only now sent the first message of its request, so its times begin that much later."""
+        self._due_ns += by_ns
+        self.last_ns = now_ns
+        self.listen(now_ns)
+
     def expect_events(self, *, are_timed: bool = True) -> None:
         """From now on, a stream that ends without an event leaves a value of "first event" missing."""
         self._expects_events = True

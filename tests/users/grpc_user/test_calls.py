@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from contextlib import contextmanager
 from itertools import count
 
@@ -17,6 +18,7 @@ from locust.exception import RescheduleTask
 
 from swarmproof import GrpcUser
 from swarmproof.load.options import OptionMistake
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.stream_life import open_streams
@@ -289,3 +291,37 @@ def test_a_stream_without_a_head_leaves_values_missing(server, sample, monkeypat
         assert missing(stub.Count(sample.Wish(count=1))) == []
         assert missing(stub.Count(sample.Wish(count=0))) == ["first event"]
         assert missing(stub.Chat(iter(Queue().get, None), timeout=0.1)) == ["first event", "stream"]
+
+
+@pytest.mark.parametrize(
+    ("method", "has_early_head"),
+    [
+        ("Chat", False),
+        pytest.param("Chat", True, marks=pytest.mark.extended),
+        pytest.param("Sum", False, marks=pytest.mark.extended),
+    ],
+)
+def test_a_streamed_request_has_the_servers_time_without_think_time(server, sample, method, has_early_head):
+    name, outbox, round_trips_s, store = f"grpc /sample.Sample/{method}", Queue(), [], LatencyStore()
+    with in_process(GrpcUser, server.host) as (user, _):
+        stub = sample.Stub(user.channel)
+        stub.Echo(sample.Wish())
+        recorder.gather()
+        recorder.flush()
+        start = stub.Chat if method == "Chat" else stub.Sum.future
+        call = start(iter(outbox.get, None), metadata=[("x-early", "1")] * has_early_head)
+        for is_last in (False, True) if method == "Chat" else (True,):
+            gevent.sleep(0.4)
+            sent_s = time.monotonic()
+            outbox.put(sample.Wish(delay_s=0.1))
+            if is_last:
+                outbox.put(None)
+            call.code() if is_last else next(call)
+            round_trips_s.append(time.monotonic() - sent_s)
+        recorder.gather()
+        store.add(recorder.flush())
+    times_s = [] if has_early_head else [store.histogram(name).max_us / 1e6]
+    if method == "Chat":
+        times_s.append(store.metrics.get(f"first event {name}").values().complete.maximum)
+        times_s.append(max(waits.total_s for waits in store.evidence.streams.by_name[name].values()))
+    assert all(0.09 <= took_s <= max(round_trips_s) + 0.3 for took_s in times_s), times_s
