@@ -21,7 +21,7 @@ from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.event_stream import Event, check_response, is_event_stream
 from swarmproof.protocols.json_text import load_as_stdlib
-from swarmproof.records.tracking.stream_life import fails_block
+from swarmproof.records.tracking.stream_life import fails_block, mark_counted
 from swarmproof.records.tracking.timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Template
@@ -327,7 +327,8 @@ class Response:
         if self.error is not None:
             stream.close()
             if isinstance(self, CaughtResponse):
-                self._full_report().cut = self.error  # the block reports it, and not an error of the script
+                self._full_report().cut_short(self.error)
+            self._fail_with(self.error)
             raise self.error
         if stream.life is not None:
             stream.life.expect_events()
@@ -336,6 +337,14 @@ class Response:
         except RemoteProtocolError as error:
             raise stream.reject(error) from None
         return timed_events(stream, self.release)
+
+    def _fail_with(self, failure: Exception) -> None:
+        """A read of the body is about to raise this. With `catch_response`, only a with-block counts the request."""
+        self.error = self.error or failure
+        if isinstance(self, CaughtResponse):
+            self.withdraw_success()
+        if getattr(self, "_entered", True):
+            mark_counted(failure)
 
     def _content_type(self) -> str:
         return "" if self.parsed_head is None else self.parsed_head.content_type.decode("latin-1")
@@ -399,9 +408,7 @@ class StreamedResponse(Response):
         def on_failure(failure: RequestFailure) -> None:
             report.cut_short(failure)
             if (alive := response()) is not None:
-                alive.error = alive.error or failure
-                if isinstance(alive, CaughtResponse):
-                    alive.withdraw_success()
+                alive._fail_with(failure)
 
         self.body_stream.on_failure = on_failure
         if self.status_code < 400 and (life := report.begin_stream()):

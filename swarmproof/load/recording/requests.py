@@ -10,7 +10,7 @@ protocol also goes to the violation log, with ids and bytes that have no place i
 | as it should                         | success                   | OK               |            |
 | a check failed                       | failure, by kind          | FAILED           | yes        |
 | refused, lost, timed out             | failure, by reason        | FAILED / UNKNOWN |            |
-| the user's own code raised           | failure, by exception     | FAILED / UNKNOWN |            |
+| the user's own code raised           | failure, by exception     | FAILED           |            |
 | its user was stopped meanwhile       | nothing                   | CANCELLED        |            |
 | a reply that no request waited for   | an error, no request      |                  | yes        |
 """
@@ -189,7 +189,6 @@ class Recording:
         `caller`: who asked the circuit breaker, if not the current greenlet.
         """
         if isinstance(failure, UserCodeRaised):
-            unknown = not failure.is_check
             self._tell_user_error(failure)
             if self.breaker is not None:
                 self.breaker.cancelled(caller)  # it says nothing of the server's health

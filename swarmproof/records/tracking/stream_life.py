@@ -358,6 +358,16 @@ class StreamLife:
             self._first.add_unfinished(end_ns - self._due_ns, end_ns, is_lost=is_lost)
 
 
+def mark_counted(error: Exception) -> None:
+    """A read of a stream raises this for a request that counts as failed, so it is no mistake of the script."""
+    vars(error)["is_counted_failure"] = True
+
+
+def is_counted(error: BaseException) -> bool:
+    """Whether `mark_counted` was called for this exception, or for one that a library has wrapped in it."""
+    return any(getattr(part, "is_counted_failure", False) is True for part in (error, *error.args))
+
+
 def fails_block(manual_result: object, error: object, raised: BaseException | None) -> bool:
     """Whether a `catch_response` block ends as a failure, by the script's decision, its error or an exception."""
     if manual_result is not None:

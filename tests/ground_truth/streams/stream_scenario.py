@@ -1,6 +1,7 @@
 """Reads the streams of stream_server.py. CLIENT, SCRIPT and QUERY choose how, and what."""
 
 import os
+import random
 import time
 
 import gevent
@@ -27,6 +28,20 @@ class Reader(CLIENTS[os.environ["CLIENT"]]):
     def events_without_block(self) -> None:
         for _ in self.client.get(URL, name="/chat", stream=True).iter_events():
             pass
+
+    def accepts_any_head(self) -> None:
+        with self.client.get(URL, name="/chat", stream=True, catch_response=True) as response:
+            response.success()
+            list(response.iter_events())
+
+    def in_every_way(self) -> None:
+        random.choice((self.events, self.events_without_block, self.accepts_any_head, self.content))()
+
+    def misreads(self) -> None:
+        with self.client.get(URL, name="/chat", stream=True, catch_response=True) as response:
+            for event in response.iter_events():
+                if event.event == "ping":
+                    event.json()["text"]
 
     def slowly(self) -> None:
         for index, _ in enumerate(self.client.get(URL, name="/chat", stream=True).iter_events()):

@@ -2,7 +2,8 @@
 
 The query says what to send: `events` events, `first` s after the request and `gap` s apart, in bursts of `burst`.
 Every `every`th stream then does `then`: cut, stall, trickle, ping (only comments), beat (only events of the
-type ping), linger (end properly after 2 s), half (end properly inside a line) or mute (not even a head).
+type ping), linger (end properly after 2 s), half (end properly inside a line), mute (not even a head)
+or refuse (status 429).
 With `drain`, SIGTERM lets open streams finish.
 """
 
@@ -18,6 +19,7 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
+REFUSAL = b"HTTP/1.1 429 Too Many Requests\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 numbers = itertools.count(1)
 serving: set[Any] = set()
 
@@ -34,6 +36,10 @@ def chunk(data: bytes) -> bytes:
 async def stream(query: dict[str, str], writer: asyncio.StreamWriter) -> None:
     number, began = next(numbers), time.monotonic()
     then = query.get("then", "") if number % int(query.get("every", 1)) == 0 else ""
+    if then == "refuse":
+        log(then, number)
+        writer.write(REFUSAL)
+        return
     if then == "mute":
         log(then, number)
         await asyncio.sleep(60)

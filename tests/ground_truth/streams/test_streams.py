@@ -254,3 +254,22 @@ def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) ->
     found = run(tmp_path, client, "whole", ENDLESS, 4)
     assert found.exit_code == 2
     assert found.store.evidence.observed["unfinished body", NAME][1].total() == len(found.logged("head")) == USERS
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize("then", ["refuse", "cut"])
+def test_a_failed_stream_is_no_exception_of_the_script(tmp_path: Path, client: str, then: str) -> None:
+    query, thresholds = f"events=2&gap=0.02&then={then}&every=4", {"fail_ratio": "< 40%", "fail_ratio{/chat}": "< 9%"}
+    found = run(tmp_path, client, "in_every_way", query, 3, thresholds=thresholds)
+    assert (found.exit_code, found.store.evidence.raised) == (4, {}), found.result.output
+    assert [limit["holds"] for limit in found.limits.values()] == [True, False]
+    assert len(found.logged(then)) - USERS <= found.counts[1] <= len(found.logged(then))
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_an_exception_in_a_block_fails_its_request(tmp_path: Path, client: str) -> None:
+    query = "events=2&gap=0.02&then=beat&every=5"
+    found = run(tmp_path, client, "misreads", query, 3, thresholds={"fail_ratio": "< 1%"}, tolerate=["exceptions"])
+    assert found.exit_code == 4, found.result.output
+    assert found.limits["fail_ratio"]["measured"] == pytest.approx(0.2, abs=0.06)
+    assert [place.exception for place in found.store.evidence.raised] == ["KeyError"]

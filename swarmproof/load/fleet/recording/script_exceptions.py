@@ -21,6 +21,7 @@ from swarmproof.records.measurements.evidence import Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.answering import error_listeners
 
@@ -41,6 +42,8 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
     if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
         return
     vars(exception)["is_seen"] = True  # it may go on to end its greenlet
+    if isinstance(user_instance, TaskSet) and is_counted(exception) and not isinstance(exception, AssertionError):
+        return  # it only ends a task, whereas in a user's `on_start` it ends the user
     plugin, frames = _plugin_of_workload(user_instance), [frame for frame, _ in traceback.walk_tb(tb)]
     if not plugin and _is_built_in_task(frames):
         observe_internal_error(recorder.evidence, exception, tb)

@@ -19,7 +19,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import fail_aft
 from swarmproof.load.locust_adapter.http_clients.read_ahead import ReadAhead
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.event_stream import Event, EventParser, check_response, is_event_stream
-from swarmproof.records.tracking.stream_life import StreamLife, fails_block
+from swarmproof.records.tracking.stream_life import StreamLife, fails_block, mark_counted
 from swarmproof.records.tracking.timed_events import ALREADY_READ, RawEvents, timed_events
 
 
@@ -114,6 +114,8 @@ class StockStream:
         if self._failure is not None:
             return
         self._failure = error
+        if self._event is None or getattr(self._response(), "_entered", False):
+            mark_counted(error)
         if self.life is not None:
             (self.life.cut if is_cut else self.life.fail)()
         if self._event is not None:
@@ -223,6 +225,9 @@ def iter_events(response: Any) -> Iterator[Event]:
                 (getattr(response, "close", None) or response.release)()
         elif vars(response).get("_entered") and response._manual_result is None:
             response._manual_result = error  # Locust would leave the request out
+            mark_counted(error)
+        elif getattr(response, "request_meta", {}).get("exception"):
+            mark_counted(error)
         raise
     if stream is None:
         return iter(EventParser().feed(response.content or b""))
