@@ -4,16 +4,18 @@ An `assert` that fails is the scenario's own check of the server: invalid. Any o
 did not do what it was written for: unknown. What follows from a request that a planned fault broke changes nothing.
 """
 
-from collections.abc import Iterator
+from collections import Counter
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
+from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.evidence import Place, Raised
+from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
 from swarmproof.records.run.observations import Observation
 
@@ -23,51 +25,90 @@ NAME = "user code"
 _NAMED = 3
 _KEPT = 20
 
-_Found = list[tuple[Place, Raised, int]]
+
+class _Finding(NamedTuple):
+    """The exceptions of one place that neither a fault nor a tolerance explains."""
+
+    place: Place
+    message: str
+    number: int
+    omission: Omission | None
+
+    def __str__(self) -> str:
+        return f"{grouped(self.number)} × {self.place.exception}{_said(self.message)}{_where(self.place)}"
 
 
 def check(case: Case) -> Check | None:
     """None when nothing was raised."""
-    raised = case.latency.evidence.raised if case.latency is not None else {}
-    if not raised:
+    if case.latency is None or not (raised := case.latency.evidence.raised):
         return None
     accounting = Accounting(case)
     observations: list[Observation] = []
-    found: _Found = []
+    found: list[_Finding] = []
     excused = 0
-    doubts = {place: omission for place, what in raised.items() if (omission := _omission(case, place, what))}
     for place, what in raised.items():
-        observed = list(_observations(place, what, is_in_doubt=place in doubts))
-        observations += observed
-        explanations = [(accounting.explanation(one), one.count) for one in observed]
-        excused += sum(seen.count for seen in observed if accounting.fault_behind(seen))
-        if unexplained := sum(count for why, count in explanations if not why):
-            found.append((place, what, unexplained))
-    found.sort(key=lambda item: (not item[0].is_check, -item[2], item[0]))
+        omission = _omission(case, place, what)
+        kind = DOUBTFUL_ASSERT if omission else FAILED_ASSERT if place.is_check else SCRIPT_EXCEPTION
+        text = f"{'an assert failed' if place.is_check else place.exception}{_where(place)}{_said(what.message)}"
+        observe = partial(Observation, kind, place.exception, text)
+        # An assert that fails after a success may have found what the fault destroyed.
+        caused = Counter({at_s: count for at_s, count in what.after_loss.items() if _in_fault(accounting, at_s)})
+        delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, case, case.latency)
+        if caused.total() + delayed.total() == what.count:
+            caused += delayed
+        excused += caused.total()
+        observations += [observe(at_s * NS_PER_S, None, count) for at_s, count in sorted(caused.items())]
+        if (others := what.count - caused.total()) > 0:
+            observations.append(observe(None, None, others))  # without a time, no fault explains it
+            if not accounting.explanation(observations[-1]):
+                found.append(_Finding(place, what.message, others, omission))
+    found.sort(key=lambda finding: (not finding.place.is_check, -finding.number, finding.place))
+    asserts = [finding for finding in found if finding.place.is_check and not finding.omission]
     evidence: dict[str, Any] = {
-        "failed_asserts": sum(count for place, _, count in found if place.is_check and place not in doubts),
-        "exceptions": sum(count for place, _, count in found if not place.is_check),
+        "failed_asserts": sum(finding.number for finding in asserts),
+        "exceptions": sum(finding.number for finding in found if not finding.place.is_check),
         "after_requests_broken_by_faults": excused,
-        "raised": [
-            {**place._asdict(), "message": what.message, "count": count} for place, what, count in found[:_KEPT]
-        ],
+        "raised": [{**place._asdict(), "message": text, "count": count} for place, text, count, _ in found[:_KEPT]],
     }
     examined = Examined(sum(what.count for what in raised.values()), "exceptions")
     answer = partial(Check, NAME, examined=examined, observations=tuple(observations))
     if not found:
         why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
         return answer(VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}", evidence)
-    asserts = [item for item in found if item[0].is_check and item[0] not in doubts]
     if asserts:
-        place, what, _ = asserts[0]
-        sentence = f"an assert of the scenario failed in {place.task} ({place.line})" + _said(what)
+        place, message, *_ = asserts[0]
+        sentence = f"an assert of the scenario failed in {place.task} ({place.line}){_said(message)}"
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
         reason = f"{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
         return answer(INVALID, reason, evidence, example)
-    if doubtful := [item for item in found if item[0] in doubts]:
-        return answer(UNKNOWN, f"{_named(doubtful)}, but {doubts[doubtful[0][0]].value}", evidence)
+    if omission := found[0].omission:
+        doubtful = [finding for finding in found if finding.omission]
+        return answer(UNKNOWN, f"{_named(doubtful)}, but {omission.value}", evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     return answer(UNKNOWN, reason, evidence)
+
+
+def _in_fault(accounting: Accounting, at_s: int, for_s: float = 0) -> bool:
+    period_ns = at_s * NS_PER_S, at_s * NS_PER_S + round(max(for_s, 0) * NS_PER_S)
+    return accounting.fault_behind(Observation(SCRIPT_EXCEPTION, "", "", *period_ns)) is not None
+
+
+def _delayed_by_faults(what: Raised, accounting: Accounting, case: Case, latency: LatencyStore) -> Counter[int]:
+    """Count the exceptions that came some steps after a request which a fault broke, by that request's second.
+
+    The user may finish its round of tasks after the recovery deadline. The load must then go on for as long as the
+    exception took to appear: a server that came back with wrong responses causes such exceptions too, but to the end.
+    """
+    span = latency.span()
+    rounds = max((latency.outcomes(name)[OK] for name in latency.operations() if what.delayed), default=0)
+    round_s = (span.end_s - span.begin_s) * (case.info.load.users or 1) / max(rounds, 1)
+    return Counter(
+        {
+            at_s: count
+            for at_s, (count, delay_s) in what.delayed.items()
+            if _in_fault(accounting, at_s, delay_s - round_s) and at_s + 1 + 2 * delay_s <= span.end_s
+        }
+    )
 
 
 def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
@@ -83,26 +124,13 @@ def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
     return Omission.DIAL if any(cause and cause.omission is Omission.DIAL for cause in causes) else None
 
 
-def _named(found: _Found) -> str:
-    texts = []
-    for place, what, count in found[:_NAMED]:
-        where = f" at {place.line} in {place.task}" if place.line else ""
-        texts.append(f"{grouped(count)} × {place.exception}{_said(what)}{where}")
-    more = [f"and at {len(found) - _NAMED} more places"] if len(found) > _NAMED else []
-    return "; ".join(texts + more)
+def _named(found: list[_Finding]) -> str:
+    return some_clauses([str(finding) for finding in found], _NAMED)
 
 
-def _said(what: Raised) -> str:
-    return f": {' '.join(what.message.split())}" if what.message.strip() else ""
+def _where(place: Place) -> str:
+    return f" at {place.line} in {place.task}" if place.line else ""
 
 
-def _observations(place: Place, what: Raised, *, is_in_doubt: bool) -> Iterator[Observation]:
-    """Only exceptions that followed a failed request have a time, so that no fault explains the others."""
-    where = f" at {place.line} in {place.task}" if place.line else ""
-    kind, event = (FAILED_ASSERT, "an assert failed") if place.is_check else (SCRIPT_EXCEPTION, place.exception)
-    kind = DOUBTFUL_ASSERT if is_in_doubt else kind
-    observation = partial(Observation, kind, place.exception, f"{event}{where}{_said(what)}")
-    for second, count in sorted(what.after_loss.items()):
-        yield observation(second * NS_PER_S, None, count)
-    if (others := what.count - what.after_loss.total()) > 0:
-        yield observation(None, None, others)
+def _said(message: str) -> str:
+    return f": {' '.join(message.split())}" if message.strip() else ""

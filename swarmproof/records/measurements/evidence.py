@@ -116,6 +116,12 @@ class Raised:
     count: int = 0
     message: str = ""
     after_loss: Counter[int] = field(default_factory=Counter)
+    #: Those with successes in between, by the second of the user's last failure: how many, and the longest delay (s).
+    delayed: dict[int, tuple[int, float]] = field(default_factory=dict)
+
+    def add_delayed(self, loss_s: int, count: int, delay_s: float) -> None:
+        known, longest_s = self.delayed.get(loss_s, (0, 0.0))
+        self.delayed[loss_s] = known + count, max(longest_s, delay_s)
 
 
 class Evidence:
@@ -176,8 +182,11 @@ class Evidence:
         """Return whether an operation counts the connection attempts of any client, ours or not."""
         return self.role_of(operation) is Role.CONNECT or (operation in self.heard and is_connection_attempt(operation))
 
-    def add_raised(self, place: Place, message: str, after_loss_s: int | None) -> None:
-        """One exception; `after_loss_s` is the monotonic second, if a failed request came right before it."""
+    def add_raised(self, place: Place, message: str, after_loss_s: int | None, last_failure_ns: int = 0) -> None:
+        """One exception; `after_loss_s` is the monotonic second, if a failed request came right before it.
+
+        `last_failure_ns`: when any request of its user last failed, for an exception that has just been raised.
+        """
         raised = self.raised.get(place)
         if raised is None:
             if len(self.raised) >= KINDS_KEPT:
@@ -186,6 +195,8 @@ class Evidence:
         raised.count += 1
         if after_loss_s is not None:
             raised.after_loss[after_loss_s] += 1
+        elif last_failure_ns:
+            raised.add_delayed(last_failure_ns // NS_PER_S, 1, (time.monotonic_ns() - last_failure_ns) / NS_PER_S)
 
     def observe(self, kind: str, subject: str, text: str) -> None:
         """Report something abnormal that has just happened; the arguments are those of `Observation`."""
@@ -249,6 +260,8 @@ class Evidence:
             taken["raised"] = [
                 [*place, raised.count, raised.message, dict(raised.after_loss)] for place, raised in self.raised.items()
             ]
+        if delayed := [[*place, raised.delayed] for place, raised in self.raised.items() if raised.delayed]:
+            taken["raised_later"] = delayed
         for name in ("refused", "idle", "destinations", "acknowledged_by"):
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
@@ -283,6 +296,10 @@ class Evidence:
             raised.count += int(count)
             for second, number in after_loss.items():
                 raised.after_loss[int(second) + shift_s] += int(number)
+        for *fields, delayed in taken.get("raised_later", ()):
+            for second, (count, delay_s) in delayed.items():
+                raised = self.raised.setdefault(Place(*fields), Raised())
+                raised.add_delayed(int(second) + shift_s, int(count), float(delay_s))
         for kind, subject, text, seconds in taken.get("observed", ()):
             counted = self._seconds_of(str(kind), str(subject), str(text))
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})

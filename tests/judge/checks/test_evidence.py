@@ -2,6 +2,7 @@
 
 import time
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -98,6 +99,31 @@ def test_only_what_follows_from_a_planned_fault_is_excused(
     else:
         assert found.verdict == verdict
         assert "7 × AssertionError: no at mine.py:3 in Mine.read" in found.reason
+
+
+@pytest.mark.parametrize(
+    ("is_check", "times_s", "run_s", "verdict"),
+    [
+        pytest.param(False, [(2, 6), (2, 8)], 60, "valid", id="two steps later"),
+        pytest.param(False, [(2, 20)], 60, "valid", id="within a round after the deadline"),
+        pytest.param(False, [(2, 40)], 200, "unknown", id="long after"),
+        pytest.param(False, [(2, 6), (2, 9)], 10, "unknown", id="until the end"),
+        pytest.param(False, [(2, 6), (None, 1)], 60, "unknown", id="also without a failure"),
+        pytest.param(False, [(30, 32)], 60, "unknown", id="after an unplanned failure"),
+        pytest.param(True, [(2, 6)], 60, "invalid", id="an assert"),
+    ],
+)
+def test_a_fault_explains_later_exceptions_that_occur_at_no_other_time(
+    tmp_path: Path, is_check: bool, times_s: list[tuple[int | None, int]], run_s: int, verdict: str
+) -> None:
+    """`times_s`: of the user's last failure, and of the exception. A round takes 10 s."""
+    evidence, place = Evidence(), Place(is_check, "KeyError", "mine.py:3", "Mine.pay")
+    for failed_s, raised_s in times_s:
+        with mock.patch("time.monotonic_ns", return_value=NOW + raised_s * S):
+            evidence.add_raised(place, "id", None, NOW + failed_s * S if failed_s else 0)
+    load = {"start_ns": NOW, "end_ns": NOW + run_s * S, "users": 10, "clock": LatencyRecorder().take()["clock"]}
+    run = a_run(tmp_path, answered(count=run_s), evidence, is_faulty=True, load=load)
+    assert judge(run).check("user code").verdict == verdict
 
 
 def test_a_generator_without_descriptors_or_whose_users_never_ran_is_no_evidence(tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.evidence import Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
-from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.tracking.lineage import last_failure_ns, lineage
 from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.answering import error_listeners
@@ -49,9 +49,8 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
         observe_internal_error(recorder.evidence, exception, tb)
         return
     message = ": ".join(filter(None, (plugin, str(exception))))
-    recorder.evidence.add_raised(
-        place_of(exception, tb, lacks_setup=lacked_setup(user_instance)), message, second_of_loss(user_instance)
-    )
+    place = place_of(exception, tb, lacks_setup=lacked_setup(user_instance))
+    recorder.evidence.add_raised(place, message, second_of_loss(user_instance), last_failure_ns(getcurrent()))
 
 
 def _on_store_error(error: Exception) -> None:
