@@ -4,11 +4,12 @@ What is usual follows from the name's other waits, weighted by their length: a s
 seconds spends its time in waits of five seconds, however many short ones it has.
 
 Heartbeats end a wait for data, but not one for an event. A subscription may be quiet, so a long wait for an event is
-only a stall if the name's events otherwise come regularly.
+only a stall if the name's events otherwise come regularly, and its streams do not fall quiet for good without a fault.
 
 A fixed limit could not serve both tokens and heartbeats, so stalls are found afterwards, in the waits of all workers.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
@@ -56,6 +57,23 @@ class StreamStall(NamedTuple):
     proof: Proof
 
 
+class _Wait(NamedTuple):
+    """A long wait, with the median and p99 of comparable ones. Those are infinite if there are too few."""
+
+    period: Period
+    length_s: float
+    outcome: str
+    median_s: float
+    p99_s: float
+
+    @property
+    def is_unusual(self) -> bool:
+        return self.length_s >= STALL_FACTOR * self.p99_s
+
+    def stall(self, proof: Proof) -> StreamStall:
+        return StreamStall(*self.period, self.outcome != STOPPED, proof)
+
+
 class _Usual:
     """The answered waits of one kind, outside the disturbed periods: the time spent in each class, and its longest."""
 
@@ -99,8 +117,8 @@ class _Usual:
 def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> list[StreamStall]:
     """Return the stalls of one request name, in order. No wait in a `disturbed` period counts as usual."""
     table = streams.by_name.get(name, {})
-    of_data = _joined(_stalls(table, disturbed, for_events=False))
-    of_events = _joined(_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed, for_events=True))
+    of_data = _joined(_data_stalls(table, disturbed))
+    of_events = _joined(_event_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed))
     return _joined([*of_data, *(one for one in of_events if not any(_explains(known, one) for known in of_data))])
 
 
@@ -126,32 +144,44 @@ def _joined(stalls: Iterable[StreamStall]) -> list[StreamStall]:
     return sorted(merged, key=lambda one: one.begin_s)
 
 
-def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, for_events: bool) -> Iterator[StreamStall]:
+def _long_waits(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[_Wait]:
     first, later = (_Usual(table, disturbed, is_first=is_first) for is_first in (True, False))
-    longest_s = max((waits.longest_s for key, waits in table.items() if key.outcome == ANSWERED), default=0.0)
     for key, waits in table.items():
-        length_s, is_open, period = waits.longest_s, key.outcome == STOPPED, _period(key, waits)
-        if length_s < (_LEAST_OPEN_S if is_open else _LEAST_S):
-            continue
-        # A model may think for long before its first token, and a periodic stream may begin at any phase.
-        apart = key.second if key.outcome == ANSWERED else None
-        usual = later.median_and_p99_s(apart)
-        if key.is_first:
-            of_first, of_later = first.median_and_p99_s(apart), usual or (0.0, 0.0)
-            usual = of_first and (max(of_first[0], of_later[0]), max(of_first[1], of_later[1]))
-        if for_events and not usual:
-            continue
-        proof = None
-        if usual and length_s >= STALL_FACTOR * usual[1]:
-            proof = Proof.UNUSUAL if later.is_regular or not for_events else Proof.SUSPECT
-        elif not for_events and key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
-            proof = Proof.IDLE if is_open else Proof.SUSPECT
-        elif usual and length_s >= HANG_FACTOR * usual[0]:
-            proof = Proof.SUSPECT
-        elif not usual and _is_disturbed(period, disturbed):
-            proof = Proof.UNUSUAL if key.outcome == ANSWERED else None
-        if proof is not None:
-            yield StreamStall(*period, not is_open, proof)
+        if waits.longest_s >= (_LEAST_OPEN_S if key.outcome == STOPPED else _LEAST_S):
+            apart = key.second if key.outcome == ANSWERED else None
+            usual = later.median_and_p99_s(apart)
+            # A model may think for long before its first token, and a periodic stream may begin at any phase.
+            if key.is_first:
+                of_first, of_later = first.median_and_p99_s(apart), usual or (0.0, 0.0)
+                usual = of_first and (max(of_first[0], of_later[0]), max(of_first[1], of_later[1]))
+            yield _Wait(_period(key, waits), waits.longest_s, key.outcome, *(usual or (math.inf, math.inf)))
+
+
+def _data_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[StreamStall]:
+    longest_s = max((waits.longest_s for key, waits in table.items() if key.outcome == ANSWERED), default=0.0)
+    for wait in _long_waits(table, disturbed):
+        is_answered = wait.outcome == ANSWERED
+        if wait.is_unusual or (is_answered and wait.p99_s == math.inf and _is_disturbed(wait.period, disturbed)):
+            yield wait.stall(Proof.UNUSUAL)
+        elif not is_answered and wait.length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
+            yield wait.stall(Proof.IDLE if wait.outcome == STOPPED else Proof.SUSPECT)
+        elif wait.length_s >= HANG_FACTOR * wait.median_s:
+            yield wait.stall(Proof.SUSPECT)
+
+
+def _event_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[StreamStall]:
+    """Behind heartbeats, a feed that has died looks like one with nothing more to say, unless a fault silenced it."""
+    waits, is_regular = list(_long_waits(table, disturbed)), _Usual(table, disturbed, is_first=False).is_regular
+    falls_quiet = any(
+        not _is_disturbed((wait.period[0], wait.period[0] + max(_LEAST_S, wait.p99_s)), disturbed)
+        for wait in waits
+        if wait.is_unusual and wait.outcome != ANSWERED
+    )
+    for wait in waits:
+        if wait.is_unusual and is_regular and (wait.outcome == STOPPED or not falls_quiet):
+            yield wait.stall(Proof.IDLE if falls_quiet else Proof.UNUSUAL)
+        elif wait.is_unusual or wait.length_s >= HANG_FACTOR * wait.median_s:
+            yield wait.stall(Proof.SUSPECT)
 
 
 def _period(key: WaitKey, waits: Waits) -> Period:

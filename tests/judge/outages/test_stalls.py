@@ -91,3 +91,22 @@ def test_heartbeats_hide_no_pause_of_regular_events(
     received.add(recorder.evidence.streams.take(), 0)
     found = [(round(one.end_s - one.begin_s), one.proof) for one in find_stalls(received, "GET /")]
     assert max(found, default=None, key=lambda one: one[0]) == max(expected, default=None)
+
+
+@pytest.mark.parametrize(
+    ("quiet", "disturbed", "proofs"),
+    [
+        pytest.param([(2, 40, STOPPED)], [], [Proof.IDLE], id="without a fault"),
+        pytest.param([(2, 40, STOPPED)], [(10, 22)], [Proof.IDLE], id="long before a fault"),
+        pytest.param([(2, 10, BROKEN), (14, 40, STOPPED)], [(10, 22)], [Proof.SUSPECT, Proof.IDLE], id="each time"),
+        pytest.param([(10, 40, STOPPED)], [(10.1, 22)], [Proof.UNUSUAL], id="with a fault"),
+    ],
+)
+def test_events_that_cease_behind_heartbeats_only_convict_with_a_fault(
+    quiet: list[tuple[int, int, str]], disturbed: list[tuple[float, float]], proofs: list[Proof]
+) -> None:
+    waits = StreamWaits()
+    waits.add_short("GET /", 8 * 10**9, 1, for_event=True)
+    for begin_s, end_s, outcome in quiet:
+        waits.add_wait("GET /", (end_s - begin_s) * 10**9, end_s * 10**9, outcome, is_first=False, for_event=True)
+    assert [stall.proof for stall in find_stalls(waits, "GET /", disturbed)] == proofs
