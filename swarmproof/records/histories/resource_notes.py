@@ -6,6 +6,8 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     proof     the fields of `ResourceProof` that the checks rely on
     skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
               request. "removes" says that the request is expected to remove the object, unless the event fails
+    link      {"request", "chain", "group", "basis", "objects": [[path, ref, path that it refers to, traits]]}: objects
+              that refer to an id in the path of a request, through a chain of collections and members
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
@@ -21,6 +23,7 @@ from swarmproof.records.histories.operations import OK
 PLAN: Final = "plan"
 PROOF: Final = "proof"
 SKIP: Final = "skip"
+LINK: Final = "link"
 RACE: Final = "race"
 LIST: Final = "list"
 LEFT: Final = "left"
@@ -34,7 +37,10 @@ HIDDEN: Final = "hidden"
 #: An object, if it ends up otherwise than expected: a request below its path may be an action, or make a child.
 BELOW: Final = "below"
 CHILDREN: Final = "children"
-#: An object that refers to what the request removes.
+#: An edit sent "members" that are not checked; and a request has only listed objects.
+MEMBERS: Final = "members"
+LISTS: Final = "lists"
+#: Up to 0.2.0, an object that refers to what the request removes.
 REFERRER: Final = "referrer"
 ANY: Final = "any"
 #: Nothing is at stake but coverage; and the resource's declaration is wrong.
@@ -42,6 +48,14 @@ NOTHING: Final = "nothing"
 DOUBT: Final = "doubt"
 SHARED: Final = "several users edited them at once, which only the races judge; give each object one writer"
 QUERY: Final = "a DELETE had a query, which may change its meaning"
+
+#: The basis of a link: the script declares it, or only its request; a DELETE names the id, or a number that may be
+#: it; any other request.
+DECLARED: Final = "declared"
+EXPECTED: Final = "expected"
+NAMED: Final = "named"
+LIKELY: Final = "likely"
+POSSIBLE: Final = "possible"
 
 FIELD_RACE: Final = "fields"
 DELETE_RACE: Final = "delete"

@@ -14,7 +14,8 @@ from locust import HttpUser, events, task
 
 from swarmproof.core.redaction import remember_secret
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
-from swarmproof.workloads.mixed_load.objects import Created, Objects
+from swarmproof.workloads.mixed_load.objects import Created, Objects, Reference
+from swarmproof.workloads.resources.documents import leaves
 from swarmproof.workloads.resources.resource import Resource
 from swarmproof.workloads.resources.routes import Routes
 
@@ -71,7 +72,8 @@ class MixedLoad:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
         objects = Objects(routes, body, parent, update, fields, delete, self._clean_up.existing)
         more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": objects.example, **more}
-        declare = partial(Resource, path, create=create, id=id, update=update, fields=fields, **more)
+        parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
+        declare = partial(Resource, path, create=create, id=id, update=update, fields=fields, parent=parents, **more)
         # A resource belongs to the module that calls it, and Locust may run a locustfile twice.
         objects.name = FunctionType((lambda call: call()).__code__, sys._getframe(1).f_globals)(declare).name
         self._clean_up.add(objects.name)

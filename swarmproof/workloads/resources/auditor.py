@@ -47,6 +47,7 @@ _CONTROLS: Final = 5
 _USER_LENGTH: Final = 13
 #: So many logins keep their connections during a read.
 _MAX_SESSIONS: Final = 32
+#: They get new values in our own objects. Finding unique members by trial could overwrite an object of the script.
 _NAMES: Final = ("name", "slug")
 _REFUSALS: Final = (400, 409, 422)
 

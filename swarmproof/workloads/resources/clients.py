@@ -17,8 +17,6 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import Moment
 from swarmproof.records.tracking.call_outcomes import CallOutcome, Kind
 from swarmproof.workloads.resources.api import parsed
-from swarmproof.workloads.resources.documents import MISSING, value_at
-from swarmproof.workloads.resources.relations import RELATIONS, item_at, parents_in, references_in
 from swarmproof.workloads.resources.turns import TURNS
 
 _WRITING: Final = frozenset({"POST", "PUT", "PATCH", "DELETE"})
@@ -101,19 +99,7 @@ def _on_call(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -
     for watcher in WATCHERS.values():
         send = functools.partial(watcher.around, call, send, is_owned=is_owned)
     with covered(), TURNS.take(call.method, is_own=False):
-        response = send()
-    if call.method == "POST" and not is_owned and 200 <= (response.status_code or 0) < 300:
-        _note_other_object(call, response)
-    return response
-
-
-def _note_other_object(call: Call, response: Any) -> None:
-    """An object of no declared resource may lie between one that is deleted and one that is checked."""
-    document = call.document(response)
-    made = next((one for one in (value_at(document, "id"), value_at(document, "data.id")) if one is not MISSING), None)
-    if type(made) in (int, str):
-        item = item_at(f"{call.path.rstrip('/')}/{made}")
-        RELATIONS.note(item, [*parents_in(call.path), *references_in(call.body())])
+        return send()
 
 
 def _on_attempt(attempt: CallOutcome) -> None:

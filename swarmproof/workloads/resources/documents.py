@@ -5,6 +5,7 @@ import json
 import re
 import secrets
 import uuid
+import zlib
 from collections.abc import Iterator
 from typing import Any, Final
 
@@ -47,6 +48,11 @@ def leaves(document: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
             yield from leaves(value, f"{prefix}{name}.")
         else:
             yield f"{prefix}{name}", value
+
+
+def trait_of(member: str, value: Any) -> str:
+    """Return a text that is the same for equal members. It has only 8 bits of the value, which may be a secret."""
+    return f"{member}={zlib.crc32(ascii(value).encode()) & 0xFF}"
 
 
 def other_value(current: Any, step: int = 1) -> Any:

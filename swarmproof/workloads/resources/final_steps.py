@@ -49,7 +49,7 @@ class ResourceProofs(FinalReader):
             mail().receivers[name] = auditor.receive
             LedgerLog(log, name).declare_edits(reads_may_be_stale=True)
             races = list(notes.RACE_KINDS) if declared.races else []
-            notes.add_note(log, name, notes.PLAN, races=races, has_list=declared.listing is not None)
+            notes.add_note(log, name, notes.PLAN, races=races, has_list=declared.listing is not None, has_links=True)
 
     @classmethod
     def declared(cls, user_classes: Sequence[type]) -> list[str]:

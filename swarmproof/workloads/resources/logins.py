@@ -20,7 +20,8 @@ from swarmproof.workloads.resources.clients import Call, covered
 from swarmproof.workloads.resources.turns import TURNS
 
 _MESSAGE: Final = "swarmproof-resource"
-#: The headers that belong to one request.
+#: The headers that belong to one request. Only their names tell them from a token that is renewed. The list shapes our
+#: own requests, and a wrong choice fails the proof.
 _NOT_LOGIN: Final = re.compile(
     r"content-|if-|accept-encoding|transfer-encoding|host$|connection$|expect$|prefer$"
     r"|.*(?:idempotency|request-?id|correlation|trace)"

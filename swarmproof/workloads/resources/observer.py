@@ -18,32 +18,21 @@ from weakref import WeakKeyDictionary
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import values_of
-from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
 from swarmproof.workloads.resources.api import Api
 from swarmproof.workloads.resources.clients import Call
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, value_at
+from swarmproof.workloads.resources.documents import MISSING, leaves, trait_of, value_at
 from swarmproof.workloads.resources.logins import Login, mail
-from swarmproof.workloads.resources.relations import RELATIONS, item_at, parents_in, references_in
-from swarmproof.workloads.resources.routes import Matcher, key_of
+from swarmproof.workloads.resources.relations import RELATIONS, WRITING, outcome_of
+from swarmproof.workloads.resources.routes import Matcher, key_of, matches, shape_of
 
-_WRITING: Final = ("POST", "PUT", "PATCH", "DELETE")
 #: Text that is stored as it is sent; and text that may not be, even if the response repeats it.
 _PLAIN: Final = re.compile(r"[a-z0-9](?:[a-z0-9_-]| (?! )){0,39}(?<! )")
 _REFORMATTED: Final = re.compile(r"\d+[-:./]\d|\s|.*\s$", re.DOTALL)
-#: Members that can hide an object from its creator: unless they are false, unless they are true, and in any case.
-_HIDING: Final = re.compile(r"\b(?:delet|archiv|trash|hidden|inactive|unpublish|invisib)")
-_SHOWING: Final = re.compile(r"\b(?:active|publish|visib)")
-_LIMITING: Final = re.compile(r"\b(?:owner|expir|ttl)")
-#: The words below an object's path with which a request is expected to remove an object.
-_REMOVING: Final = re.compile(
-    r"delet|archiv|trash|remov|discard|cancel|hide|merg|transfer|move|purge|permanent|\bforce|destroy", re.IGNORECASE
-)
-#: After these, a request is not expected to have removed anything. A 404 may answer a proxy's second attempt.
-_REFUSALS: Final = frozenset({400, 401, 403, 405, 409, 412, 422, 423, 429})
 #: A process remembers so many objects and logins. Reads of older objects are not recorded.
 _MAX_OBJECTS: Final = 200_000
 _MAX_LOGINS: Final = 20_000
@@ -67,6 +56,7 @@ class Observer:
         self._declared, self._ledger, self._routes = declared, declared.ledger, declared.routes
         self._matcher = Matcher(declared.routes)
         self._prefixes = {urlsplit(declared.ledger.host or "").path.rstrip("/"), ""}
+        self._field_prefixes = tuple(f"{name}." for name in declared.fields)
         self._reset()
 
     def _reset(self) -> None:
@@ -80,8 +70,6 @@ class Observer:
         self._in_flight = Counter[str]()
         self._parents: set[tuple[str, ...]] = set()
         self._noted: set[tuple[Any, ...]] = set()
-        #: The objects that are left out already, because what they refer to was removed.
-        self._cascaded: set[str] = set()
 
     def _relative(self, path: str, prefix: str) -> tuple[str, str]:
         """Split a path where the resource's own paths begin."""
@@ -104,15 +92,13 @@ class Observer:
         prefix, path = self._relative(call.path, call.prefix)
         base_url, item = call.origin + prefix, self._matcher.item(path)
         key = key_of(item[0]) if item and not item[1] and len(path) <= MAX_KEY_LENGTH else ""
-        if call.method not in _WRITING:
+        if call.method not in WRITING:
             return self._read(call, send, key, base_url) if key and call.method == "GET" else send()
-        RELATIONS.note_collections(call.path)
-        if referrers := self._referrers(call.method, path):
-            targets, why = [(one, notes.REFERRER) for one in referrers], _referred(call.method, path)
-            send = functools.partial(self._send_with_skips, send, targets, why, removes=True)
         scope = self._matcher.create(path) if call.method == self._routes.create_method else None
         if scope is not None and not (self._routes.chosen and key in self._owners):
             return self._create(call, send, scope, base_url)
+        if key not in self._owners and matches(self._declared.harmless, f"{call.method} {path}"):
+            return send()
         if key and (call.method != "POST" or scope is not None):
             return self._edit(call, send, key, base_url)
         if is_owned and item and item[1]:  # a nested resource
@@ -123,20 +109,23 @@ class Observer:
         if self._events is not recorder.events:
             self._reset()
         path, why = self._relative(path, "")[1], "another HTTP client"
-        for key in self._referrers(method, path):
-            self._skip(key, notes.REFERRER, _referred(method, path), removes=True)
         if method == "POST" and self._matcher.create(path) is not None:
             self._skip("", notes.NOTHING, f"objects that {why} created")
         elif target := self._target(method, path):
-            self._skip(*target, f"{why} sent {method} {_shape(path)}", removes=self._removes(method, path))
+            why = f"{why} sent {method} {_shape(path)}"
+            self._skip(*target, why, **self._described(method, path, target[1]))
 
-    def _removes(self, method: str, path: str) -> bool:
-        """Return whether a request that cannot be mapped is expected to remove objects."""
+    def _described(self, method: str, path: str, what: str) -> dict[str, Any]:
+        """Return the kind of a request that cannot be mapped, and whether it is expected to remove objects."""
         item = self._matcher.item(path)
-        return bool(_REMOVING.search(item[1])) if item and item[1] else method == "DELETE"
+        shape = f"{self._routes.item.rstrip('/')}/{_shape(item[1])}" if item and item[1] else _shape(path)
+        is_declared = matches(self._declared.removed_by, f"{method} {path}")
+        return {"request": f"{method} {shape}", "removes": is_declared or (method == "DELETE" and what != notes.BELOW)}
 
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
         """Return what a request may change that is no create, edit or deletion of one object."""
+        if matches(self._declared.harmless, f"{method} {path}"):
+            return None
         if item := self._matcher.item(path):
             return key_of(item[0]), notes.BELOW if item[1] else notes.OBJECT
         if self._matcher.is_parent(path) and method == "DELETE":
@@ -148,31 +137,33 @@ class Observer:
         if (target := self._target(call.method, path)) is None:
             return send()
         why = f"a request that the resource does not know, {call.method} {_shape(path)}"
-        return self._send_with_skips(send, [target], why, removes=self._removes(call.method, path))
+        key, what = target
+        response = self._send_with_skip(send, path=key, what=what, why=why, **self._described(call.method, path, what))
+        if what == notes.OBJECT and key not in self._owners and self._is_search(call, response, key):
+            self._skip(key, notes.LISTS, why)
+        return response
 
-    def _send_with_skips(
-        self, send: Callable[[], Any], targets: Sequence[tuple[str, str]], why: str, *, removes: bool
-    ) -> Any:
-        """The notes last as long as the request, and fail if the server refuses it."""
+    def _is_search(self, call: Call, response: Any, key: str) -> bool:
+        """Return whether a POST beside the objects has listed some, without being given a list of them."""
+        given, shown = (_listed(document) for document in (call.body(), call.document(response)))
+        ids = (value for item in given for _, value in leaves({"": item}))
+        is_bulk = any(f"{key.rpartition('/')[0]}/{value}" in self._owners for value in ids)
+        return outcome_of(response) == OK and any(isinstance(row, dict) for row in shown) and not is_bulk
+
+    def _send_with_skip(self, send: Callable[[], Any], **values: Any) -> Any:
+        """The note lasts as long as the request, and has its outcome."""
         if (log := self._events) is None:
             return send()
         self._ledger.writer_for("write", is_edit=True)
-        numbers = [
-            notes.begin_note(log, self._ledger.name, notes.SKIP, path=path, what=what, why=why, removes=removes)
-            for path, what in targets
-        ]
-        status = INFO
+        number, status = notes.begin_note(log, self._ledger.name, notes.SKIP, **values), INFO
         try:
-            response = send()
-            status = FAIL if response.status_code in _REFUSALS else OK
+            status = outcome_of(response := send())
             return response
         finally:
-            for number in numbers if log is recorder.events else ():
+            if log is recorder.events:
                 log.complete(number, status)
-            if status != FAIL:
-                self._cascaded.update(path for path, what in targets if what == notes.REFERRER)
 
-    def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = (), *, removes: bool = False) -> None:
+    def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = (), **more: Any) -> None:
         mark = (key, what, why, *fields)
         if self._events is None or self._events is not recorder.events or mark in self._noted:
             return
@@ -181,14 +172,7 @@ class Observer:
         self._ledger.writer_for("write", is_edit=True)
         # Left open, because its end is not known.
         notes.begin_note(
-            self._events,
-            self._ledger.name,
-            notes.SKIP,
-            path=key,
-            what=what,
-            why=why,
-            fields=list(fields),
-            removes=removes,
+            self._events, self._ledger.name, notes.SKIP, path=key, what=what, why=why, fields=list(fields), **more
         )
 
     def _values(self, body: Any) -> dict[str, Any]:
@@ -236,8 +220,7 @@ class Observer:
             login = self._learn(call, response, base_url, str(ref))
             self._remember(key, user, login)
             if key:
-                parents = parents_in(call.path.rstrip("/").rpartition("/")[0] if routes.chosen else call.path)
-                RELATIONS.note(item_at(key, self._ledger.name), [*parents, *self._references(body)])
+                RELATIONS.created(self._declared, key, str(ref), [scope[name] for name in routes.scope], body)
             if (parent := tuple(scope[name] for name in routes.scope)) not in self._parents:
                 self._first_under(parent, login, ref=str(ref), scope=scope, body=body, document=document)
         if key:
@@ -267,17 +250,6 @@ class Observer:
         if read.status == 404 or (read.ok and routes.assigned_in(read.document) not in (None, assigned)):
             self._skip("", notes.DOUBT, f"the id of a new object does not lead to it; check id=: {read}")
 
-    def _references(self, body: Any) -> Iterator[tuple[str, str]]:
-        """Most values from `text()` are mere contents, and would use up the room for references."""
-        texts = {value for value in self._values(body).values() if is_token(value)}
-        return (one for one in references_in(body) if one[1] not in texts or RELATIONS.has_collection(one[0]))
-
-    def _referrers(self, method: str, path: str) -> list[str]:
-        """Deleting a folder may delete the notes that name it. Those under its path are found by that."""
-        removed, own = RELATIONS.removed_by(method, path), f"{key_of(path)}/"
-        keys = (one.key for one in removed if one.resource == self._ledger.name)
-        return sorted(key for key in keys if not f"{key}/".startswith(own) and key not in self._cascaded)
-
     def _edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
         body = None if call.method == "DELETE" else call.body()
         values = self._values(body)
@@ -285,6 +257,10 @@ class Observer:
             self._skip(key, notes.FIELDS, notes.SHARED)
         if call.method != "DELETE":
             self._check_body(call.method, key, body, values)
+            if members := dict(self._other_members(call.method, key, body)):
+                send = functools.partial(
+                    self._send_with_skip, send, path=key, what=notes.MEMBERS, why="", members=members
+                )
         elif call.has_query:
             self._skip(key, notes.FIELDS, notes.QUERY)
         response = None
@@ -297,7 +273,7 @@ class Observer:
             if self._in_flight[key] <= 0:
                 del self._in_flight[key]
             is_done = response is not None and 200 <= (response.status_code or 0) < 300
-            RELATIONS.note(item_at(key, self._ledger.name), self._references(body), replaces=is_done)
+            RELATIONS.edited(self._declared, key, body, is_certain=is_done)
             if response is None:
                 self._qualify(call, None, key, values, None)
         status = response.status_code or 0
@@ -311,6 +287,16 @@ class Observer:
                 self._owners.pop(key, None)
         return response
 
+    def _other_members(self, method: str, key: str, body: Any) -> Iterator[tuple[str, tuple[str, str]]]:
+        """Any unchecked member may hide the object. Yield each, with its form in a declaration and its trait."""
+        for name, value in leaves(body):
+            forms = {name, with_value := f"{name}={value}"}
+            if forms.intersection(self._declared.removed_by):
+                self._skip(key, notes.HIDDEN, f"a {method} sent {name}, which may hide an object")
+            elif forms.isdisjoint(self._declared.harmless) and not f"{name}.".startswith(self._field_prefixes):
+                cause = with_value if value is None or isinstance(value, bool) else name
+                yield name, (cause, trait_of(name, value))
+
     def _check_body(self, method: str, key: str, body: Any, values: Mapping[str, Any]) -> None:
         """Note what an edit may change besides the fields that it sends."""
         fields, routes = self._declared.fields, self._routes
@@ -320,8 +306,6 @@ class Observer:
         ids = [value_at(body, path) for path in (*routes.ids, routes.names[-1])]
         if any(one is not MISSING and f"/{one}" not in key for one in ids):
             self._skip(key, notes.OBJECT, f"a {method} changed the id", removes=True)
-        elif hiding := [name for name, value in leaves(body) if name not in fields and _may_hide(name, value)]:
-            self._skip(key, notes.HIDDEN, f"a {method} sent {redact(hiding[0])}, which may hide an object")
         if method == "PUT" and (omitted := [name for name in fields if name not in values]):
             self._skip(key, notes.FIELDS, "a PUT omitted it, which may reset it", omitted)
 
@@ -370,16 +354,9 @@ def _is_kept(sent: Any, echoed: Any) -> bool:
     return isinstance(sent, int) or (sent is None and echoed is None)
 
 
-def _may_hide(name: str, value: Any) -> bool:
-    words = re.sub(r"(?<=[a-z])(?=[A-Z])|_", " ", name).lower()
-    if _HIDING.search(words):
-        return value is not False and value is not None
-    return value is not True if _SHOWING.search(words) else bool(_LIMITING.search(words))
-
-
-def _referred(method: str, path: str) -> str:
-    return f"{method} {_shape(path)} concerns what they refer to"
+def _listed(document: Any) -> list[Any]:
+    return [item for _, value in leaves({"": document}) if isinstance(value, list) for item in value]
 
 
 def _shape(path: str) -> str:
-    return redact(re.sub(r"[^/]*\d[^/]*", "*", path))[:80]
+    return redact(shape_of(path))[:MAX_KEY_LENGTH]

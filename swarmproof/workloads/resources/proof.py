@@ -5,7 +5,6 @@ login can still read when the first is absent. A third shows whether ids are reu
 the control twice, to learn whether a DELETE notices that its object is missing.
 """
 
-import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -39,7 +38,6 @@ NOT_ABSENT: Final = "a deleted object does not look absent"
 _FAR_ID: Final = 2_147_480_021
 _ABSENT: Final = (403, 404, 410)
 _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
-_MARKER: Final = re.compile(r"delet|archiv|remov|trash|discard", re.IGNORECASE)
 #: With `within_s`, a read is repeated so often until it shows the latest request.
 _POLLS: Final = 10
 #: A request that meets a passing failure is sent again after each of these pauses.
@@ -71,10 +69,10 @@ class ResourceProof:
     moving: list[str] = field(default_factory=list)
     #: The kept fields that a create was given and did not store as given.
     ignored_by_create: list[str] = field(default_factory=list)
-    #: The status of reading a deleted object. With 200, `deleted_marker` is a dotted path and the value that it has
-    #: in an object that is not deleted.
+    #: The status of reading a deleted object. With 200, `deleted_marker` has the flags and times that a deletion
+    #: sets, with their values in an object that is not deleted.
     absent_status: int | None = None
-    deleted_marker: tuple[str, Any] | None = None
+    deleted_marker: dict[str, Any] = field(default_factory=dict)
     reuses_ids: bool = False
     #: A DELETE of a missing object is refused, so one that succeeds shows that its object still existed.
     delete_needs_object: bool = False
@@ -94,9 +92,8 @@ class ResourceProof:
     def shows_absence(self, status: int, document: Any) -> bool:
         """Return whether a read says that there is no such object. Believe it only if a control object is readable."""
         if self.deleted_marker and status == 200:
-            path, alive = self.deleted_marker
-            value = value_at(document, path)
-            return bool((None if value is MISSING else value) != alive)
+            shown = dict(leaves(document))
+            return all(shown.get(path) != alive for path, alive in self.deleted_marker.items())
         return status in (404, 410) or 200 != status == self.absent_status
 
 
@@ -353,14 +350,14 @@ class _Prover:
             result.unproved[DELETE] = str(reply)
             return
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
-        if read.status == 200:
-            result.deleted_marker = marker(subject.read.document, read.document)
-        if read.status == 200 and not result.deleted_marker and self._is_another(subject, read):
+        if read.status == 200 and self._is_another(subject, read):
             result.operations.append(DELETE)  # under load, the id was given away at once
             result.reuses_ids, result.absent_status = True, 404
             objects.create()
             self._try_second_delete(control)
             return
+        if read.status == 200:
+            result.deleted_marker = marker(subject.read.document, read.document)
         if not (read.status in _ABSENT or result.deleted_marker):
             result.unproved[DELETE] = f"{NOT_ABSENT}: {read}"
             if read.document == subject.read.document:
@@ -392,14 +389,12 @@ class _Prover:
         marks = [(path, value) for path, value in leaves(subject.read.document) if is_token(value)]
         shown = [(value_at(read.document, path), value) for path, value in marks]
         is_other = all(isinstance(now, str) and now != before for now, before in shown)
-        return bool(marks and self._objects.routes.assigned) and is_other and any(now for now, _ in shown)
+        is_new = is_token if marker(subject.read.document, read.document) else bool  # a soft delete may erase texts
+        return bool(marks and self._objects.routes.assigned) and is_other and any(is_new(now) for now, _ in shown)
 
 
-def marker(before: Any, after: Any) -> tuple[str, Any] | None:
-    """Return the flag or time that a soft delete has set, with its former value."""
-    for path, value in leaves(after):
-        old = value_at(before, path)
-        old = None if old is MISSING else old
-        if old != value and (old is None or isinstance(old, bool)) and _MARKER.search(path):
-            return path, old
-    return None
+def marker(before: Any, after: Any) -> dict[str, Any]:
+    """Return the flags that a soft delete has switched and the members that it has set, with their former values."""
+    old, new = dict(leaves(before)), dict(leaves(after))
+    changed = {path: old.get(path) for path, value in new.items() if old.get(path) != value}
+    return {path: value for path, value in changed.items() if value is None or isinstance(value, bool)}

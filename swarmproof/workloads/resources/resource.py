@@ -3,7 +3,7 @@
 import inspect
 import re
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any
 
@@ -15,7 +15,8 @@ from swarmproof.workloads.resources.documents import token
 from swarmproof.workloads.resources.final_steps import ResourceProofs, register
 from swarmproof.workloads.resources.logins import mail
 from swarmproof.workloads.resources.observer import Observer
-from swarmproof.workloads.resources.routes import Routes
+from swarmproof.workloads.resources.relations import RELATIONS, WRITING
+from swarmproof.workloads.resources.routes import Routes, is_template
 
 
 class Resource:
@@ -33,6 +34,10 @@ class Resource:
     one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the
     scope. They and `update` ("PATCH" or "PUT") are learned by default. `list`, a path or a function of (client) that
     yields objects, adds a search for duplicates. `host`, `within` and `refused` are as for `Ledger`.
+
+    `parent` maps each member that names a parent, whose deletion removes the object, to its path or `Resource`.
+    `removed_by` lists further requests and members of edits that remove objects, such as "POST /notes/{id}/archive" or
+    "archived=True", and `harmless` those that do not.
 
     Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
@@ -54,6 +59,9 @@ class Resource:
         refused: int | Iterable[int] = (),
         races: bool = True,
         name: str | None = None,
+        parent: "Mapping[str, str | Resource] | None" = None,
+        removed_by: Sequence[str] = (),
+        harmless: Sequence[str] = (),
     ) -> None:
         self.path = path
         try:
@@ -64,6 +72,9 @@ class Resource:
             check_function("scope", scope, "client")
             check_function("login", login, "client")
             body = _with_scope(example)
+            effects = _parents(parent), _causes("removed_by", removed_by), _causes("harmless", harmless)
+            if both := set(removed_by) & set(harmless):
+                raise ValueError(f"{min(both)!r} is in both removed_by= and harmless=")
             ledger = _ResourceLedger(
                 sys._getframe(1).f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused
             )
@@ -71,9 +82,10 @@ class Resource:
             text = re.sub(r"^Ledger\(.*?\): ", "", str(error))
             text = text.replace("declare each ledger once, at the top level of a module", "pass another as name=")
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
-        declared = Declaration(ledger, routes, tuple(fields), update, body, scope, list, login, races)
+        declared = Declaration(ledger, routes, tuple(fields), update, body, scope, list, login, races, *effects)
         register(declared)
         WATCHERS[self.name] = Observer(declared)
+        WATCHERS[""] = WATCHERS.pop("", RELATIONS)  # the last is the outermost
         watch_clients()
         mail()
 
@@ -120,6 +132,27 @@ def _validate(fields: Any, update: Any, races: Any, listing: Any) -> None:
         check_function("list", listing, "client")
     elif not listing.removeprefix("GET ").startswith("/"):
         raise ValueError('list= is a path, such as "GET /notes", or a function of (client)')
+
+
+def _parents(given: Any) -> dict[str, str] | None:
+    if given is None:
+        return None
+    pairs = given.items() if isinstance(given, Mapping) else [(None, None)]
+    paths = {member: parent.path if isinstance(parent, Resource) else parent for member, parent in pairs}
+    if not all(isinstance(member, str) and is_template(path) and "{" in path for member, path in paths.items()):
+        raise TypeError('parent= maps members to paths or resources, such as {"folder_id": "/folders/{id}"}')
+    return {str(member): str(path).rstrip("/") for member, path in paths.items()}
+
+
+def _causes(argument: str, given: Any) -> tuple[str, ...]:
+    def is_valid(cause: str) -> bool:
+        method, _, path = cause.partition(" ")
+        return method in WRITING and is_template(path) if "/" in cause or method in WRITING else bool(cause)
+
+    if not isinstance(given, list | tuple) or not all(isinstance(cause, str) and is_valid(cause) for cause in given):
+        example = '["POST /notes/{id}/archive", "archived=True"]'
+        raise TypeError(f"{argument}= is a list of writing requests and members, such as {example}")
+    return tuple(given)
 
 
 def _with_scope(example: Any) -> Callable[[dict[str, Any]], Any] | None:

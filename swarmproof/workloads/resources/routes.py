@@ -1,5 +1,6 @@
 """The two paths of a resource: where its objects are created, and where each one is found."""
 
+import functools
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -9,13 +10,14 @@ from swarmproof.workloads.resources.documents import value_at
 
 _PLACEHOLDER: Final = re.compile(r"\{([^{}/]+)\}")
 _TEMPLATE: Final = re.compile(r"(/([^{}/?#\s]|\{[^{}/]+\})*)+")
+_ID_SEGMENT: Final = re.compile(r"(?<![^/])(?!v\d/)[^/\d]*\d[^/]*")
 
 
 class Routes:
     """Raises TypeError or ValueError for paths that do not fit together."""
 
     def __init__(self, item: str, create: str, id: str | Sequence[str] = "id") -> None:
-        if not (isinstance(item, str) and _TEMPLATE.fullmatch(item) and _PLACEHOLDER.search(item)):
+        if not (is_template(item) and _PLACEHOLDER.search(item)):
             raise ValueError('the first argument is the path of one object, such as "/notes/{id}"')
         method, _, path = create.partition(" ") if isinstance(create, str) else ("", "", "")
         if method not in ("POST", "PUT") or not _TEMPLATE.fullmatch(path):
@@ -63,6 +65,26 @@ def key_of(path: str) -> str:
 def _pattern(template: str) -> str:
     parts = _PLACEHOLDER.split(template.rstrip("/"))
     return "".join("([^/]+)" if place % 2 else re.escape(part) for place, part in enumerate(parts))
+
+
+def shape_of(path: str) -> str:
+    """Return the path with `{id}` for each segment that has a digit, except a version such as v1."""
+    return _ID_SEGMENT.sub("{id}", path)
+
+
+def is_template(path: object) -> bool:
+    return isinstance(path, str) and bool(_TEMPLATE.fullmatch(path))
+
+
+def matches(templates: tuple[str, ...], request: str) -> bool:
+    """Return whether a request fits a template such as "POST /notes/{id}/archive", after any prefix of its path."""
+    return bool(templates and _requests(templates).fullmatch(request))
+
+
+@functools.cache
+def _requests(templates: tuple[str, ...]) -> re.Pattern[str]:
+    parts = (template.partition(" ") for template in templates)
+    return re.compile("|".join(f"{re.escape(method)} .*{_pattern(path)}/?" for method, _, path in parts if path))
 
 
 class Matcher:

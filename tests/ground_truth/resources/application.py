@@ -12,6 +12,8 @@ from collections import Counter, defaultdict
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl
 
+from tests.ground_truth.resources.cases import rename
+
 #: Between reading a row and writing it back, in the collections with a race.
 WINDOW_S = 0.004
 OBJECTS_OF_PROOF = 3
@@ -65,6 +67,10 @@ class Request:
         if not self.rest:
             return self.collection()
         key, *action = self.rest
+        if key == "search":
+            return 200, list(self.rows.values())
+        if key == "drop":
+            return 200, [self.rows.pop(one) for one in self.body["ids"]]
         if self.has("turns") and self.method != "GET":
             TURNS.append(self.name)
         if action[:1] == ["_damage"] or key == "_logout":
@@ -204,7 +210,7 @@ class Handler(BaseHTTPRequestHandler):
         text = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         body = json.loads(text) if text.startswith(("{", "[")) else dict(parse_qsl(text))
         body = {one["path"][1:]: one["value"] for one in body} if isinstance(body, list) else body
-        headers = {}
+        self.path, body, headers = rename(self.path), rename.members(body), {}
         with LOCK:
             if self.path == "/_truth":
                 status, document = 200, {"damage": DAMAGE, "rows": {name: len(rows) for name, rows in ROWS.items()}}
@@ -221,7 +227,7 @@ class Handler(BaseHTTPRequestHandler):
                     headers["ETag"] = f'"{document["version"]}"'
             if isinstance(document, dict):
                 document = {name: value for name, value in document.items() if name != "owner"}
-            data = b"" if document is None else json.dumps(document).encode()
+            data = b"" if document is None else json.dumps(rename.members(document)).encode()
         if self.headers.get("X-Hang"):
             self.rfile.read(1)  # until the client is gone
         self.send_response(status)

@@ -2,6 +2,8 @@
 
 from typing import NamedTuple
 
+from tests.ground_truth.renaming import Renaming
+
 ROUNDS = 4
 #: One for each kind of client, each with another kind of login.
 USERS = 3
@@ -73,13 +75,21 @@ CASES = {
     "async-within": Case("create", options={"within": 1}),
     "upsert": Case("upsert", "unknown", "upsert"),
     "unique": Case("own_names"),
-    "nested": Case("delete_parent", says="DELETE /nested/*"),
-    "referrers": Case("delete_referred", says="3 objects of referrers: DELETE /folders/"),
+    "nested": Case("delete_parent", says="DELETE /nested/{id}"),
+    "referrers": Case("delete_referred"),
     "namesakes": Case("delete_namesake"),
     **{
         f"cascade-{way}": Case("cascade", says=f"3 objects of cascade-{way}: ")
-        for way in ("grandparent", "collection", "upper", "alias", "purge", "children", "moved")
+        for way in ("grandparent", "collection", "upper", "alias", "children", "moved")
     },
+    "cascade-purge": Case("cascade", "unknown", 'removed_by=["POST /folders/{id}/purge"]'),
+    "declared-purge": Case("cascade", options={"removed_by": ["POST /folders/{id}/purge"]}),
+    "cascade-single": Case("cascade_once", "unknown", 'parent={"folder_id": "/folders/{id}"}'),
+    "declared-single": Case("cascade_once", options={"parent": {"folder_id": "/folders/{id}"}}),
+    "quantities": Case("lose_with_quantity", "invalid"),
+    "declared-quantities": Case("lose_with_quantity", "invalid", options={"parent": {}}),
+    "polymorphic": Case("cascade_of_one_kind", "unknown"),
+    "trees": Case("cascade_in_tree"),
     "cascade-field": Case("cascade", says="3 objects of cascade-field: ", options={"fields": ["title", "folder_id"]}),
     "cascade-text": Case("cascade", says="3 objects of cascade-text: ", options={"fields": ["title", "folder"]}),
     "left-parent": Case("move_and_lose", "invalid"),
@@ -87,7 +97,9 @@ CASES = {
     "absent-before": Case("read_damage_and_cascade", "unknown", "3 objects may be lost"),
     "intact-before": Case("read_damage_and_cascade", says="3 objects of intact-before: "),
     "shown": Case("publish_and_lose", "invalid"),
-    "hidden-all": Case("hide_all", "unknown", "12 of 12 objects"),
+    "hidden-all": Case("hide_all", "unknown", 'removed_by=["isArchived=True"]'),
+    "declared-hidden": Case("hide_some", options={"removed_by": ["isArchived=True"]}),
+    "declared-hidden-lossy": Case("hide_some", "invalid", options={"removed_by": ["isArchived=True"]}),
     "stars": Case("unstar_and_lose", "invalid"),
     "queries": Case("delete_with_query"),
     "queries-undone": Case("delete_with_query", "unknown", "a DELETE had a query"),
@@ -102,7 +114,11 @@ CASES = {
     "forms": Case("send_form", says="no JSON object"),
     "patches": Case("send_json_patch", says="no JSON object"),
     "others": Case("other_client", says="another HTTP client"),
-    "actions": Case("archive", says="/actions/*/archive"),
+    "actions": Case("archive", options={"removed_by": ["POST /actions/{id}/archive"]}),
+    "actions-undeclared": Case("archive", "unknown", 'removed_by=["POST /actions-undeclared/{id}/archive"]'),
+    "declared-comment": Case("comment_once_and_lose", "invalid", options={"harmless": ["POST /{any}/{id}/comments"]}),
+    "searches": Case("search_and_lose", "invalid"),
+    "bulk": Case("delete_in_bulk", "unknown", 'harmless=["POST /bulk/drop"]'),
     "comments": Case("comment_and_lose", "invalid"),
     "comment": Case("comment_once_and_lose", "unknown", "perhaps by the script"),
     "given-ids": Case("choose_id"),
@@ -111,3 +127,7 @@ CASES = {
     "rejected": Case("reject", says="the script failed"),
     "unused": Case("nothing", "unknown", "created no object"),
 }
+
+_SEGMENTS = ("orgs", "folders", "items", "notes", "children", "purge", "archive", "star", "comments", "search", "drop")
+_MEMBERS = ("title", "body", "state", "folder", "folder_id", "quantity", "kind", "published", "isArchived", "deleted")
+rename = Renaming([*CASES, *_SEGMENTS, *_MEMBERS])

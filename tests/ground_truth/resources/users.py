@@ -1,5 +1,6 @@
 """Three users, each with another client and login, play each case's script. Each then leaves a file `done-NAME`."""
 
+import functools
 import json
 import os
 import random
@@ -11,7 +12,7 @@ import requests
 from locust import task
 
 import swarmproof
-from tests.ground_truth.resources.cases import CASES, ROUNDS, SECRET
+from tests.ground_truth.resources.cases import CASES, ROUNDS, SECRET, rename
 from tests.support.processes import wait_until
 
 ONLY = os.environ.get("CASES", ",".join(CASES)).split(",")
@@ -21,17 +22,35 @@ def declare(name, case):
     base = f"/{name}/{{parent}}/items" if "nested" in name else f"/{name}"
     create = f"PUT {base}/{{id}}" if "chosen" in name else f"POST {base}"
     options = {"fields": ["title", "body"], "races": bool(case.races), "name": name} | case.options
-    return swarmproof.Resource(f"{base}/{{id}}", create=create, **options)
+    for argument in options.keys() & {"fields", "list", "parent", "removed_by", "harmless"}:
+        options[argument] = json.loads(rename(json.dumps(options[argument])))
+    if example := options.get("example"):
+        options["example"] = functools.wraps(example)(lambda *scope: rename.members(example(*scope)))
+    return swarmproof.Resource(rename(f"{base}/{{id}}"), create=rename(create), **options)
 
 
 RESOURCES = {name: declare(name, CASES[name]) for name in ONLY}
+
+
+class RenamingClient:
+    def __init__(self, client):
+        self._client = client
+
+    def __getattr__(self, method):
+        def send(path, **options):
+            for argument, translate in (("json", rename.members), ("data", rename)):
+                if argument in options:
+                    options[argument] = translate(options[argument])
+            return getattr(self._client, method)(rename(path), **options)
+
+        return send
 
 
 class Script:
     """One round of one case."""
 
     def __init__(self, user, name, number):
-        self.user, self.client, self.name, self.number = user, user.client, name, number
+        self.user, self.client, self.name, self.number = user, RenamingClient(user.client), name, number
         self.text = RESOURCES[name].text
 
     def create(self, base="", **body):
@@ -163,7 +182,7 @@ class Script:
 
     def cascade(self):
         org, folder, path = self.in_folder()
-        way = self.name.removeprefix("cascade-")
+        way = self.name.partition("-")[2]
         if way == "moved":
             self.client.patch(path, json={"folder_id": (folder := f"new{folder}"), "title": self.text()})
         elif way == "text":
@@ -178,8 +197,33 @@ class Script:
                 "purge": f"/folders/{folder}/purge",
                 "children": f"/folders/0/children/{folder}",
             }.get(way, f"/folders/{folder}")
-            self.client.request("POST" if way == "purge" else "DELETE", target)
+            (self.client.post if way == "purge" else self.client.delete)(target)
             self.harm(path, "hidden")
+
+    def cascade_once(self):
+        (self.cascade if self.user.kind == "header" else self.in_folder)()
+
+    def cascade_of_one_kind(self):
+        _, folder, _ = self.in_folder()
+        paths = [self.create(folder=folder, kind=kind) for kind in ("folder", "photo", "video")]
+        self.client.delete(f"/folders/{folder}")
+        self.harm(paths[0], "hidden")
+
+    def cascade_in_tree(self):
+        paths = [self.create(id=random.randrange(10**8))]
+        for _ in range(3):
+            paths.append(self.create(id=random.randrange(10**8), folder=paths[-1].rpartition("/")[2]))
+        if not self.number:
+            self.client.delete(paths[0])
+            for path in paths[1:]:
+                self.harm(path, "hidden")
+
+    def lose_with_quantity(self):
+        """Its quantity equals the id of a deleted folder. With a declaration, no other object need have it."""
+        path = self.create(quantity=0 if self.number and "declared" in self.name else 7000)
+        self.client.delete("/folders/7000")
+        if not self.number:
+            self.harm(path, "lost")
 
     def move_and_lose(self):
         _, folder, path = self.in_folder()
@@ -201,6 +245,8 @@ class Script:
                 self.harm(path, "hidden")
             self.client.get(path)
             self.client.delete(f"/folders/{folder}")
+            if "intact" in self.name:
+                self.harm(path, "hidden")
 
     def publish_and_lose(self):
         edit = {"title": self.text(), "published": True, "settled": True, "isArchived": False}
@@ -211,6 +257,11 @@ class Script:
     def hide_all(self):
         self.client.patch(path := self.create(), json={"isArchived": True})
         self.harm(path, "hidden")
+
+    def hide_some(self):
+        self.client.patch(path := self.create(), json={"title": self.text(), "isArchived": not self.number})
+        if self.number <= ("lossy" in self.name):
+            self.harm(path, "lost" if self.number else "hidden")
 
     def unstar_and_lose(self):
         self.client.delete(f"{(path := self.create())}/star")
@@ -250,7 +301,7 @@ class Script:
         self.once(lambda path: self.client.patch(path, json=[{"op": "replace", "path": "/title", "value": "x"}]))
 
     def other_client(self):
-        self.once(lambda path: requests.delete(self.user.host + path, headers=self.user.login, timeout=30))
+        self.once(lambda path: requests.delete(self.user.host + rename(path), headers=self.user.login, timeout=30))
 
     def archive(self):
         self.once(lambda path: self.client.post(f"{path}/archive"))
@@ -261,7 +312,14 @@ class Script:
             self.harm(path, "lost")
 
     def comment_once_and_lose(self):
-        self.once(lambda path: (self.client.post(f"{path}/comments", json={}), self.harm(path, "hidden")))
+        kind = "lost" if "declared" in self.name else "hidden"
+        self.once(lambda path: (self.client.post(f"{path}/comments", json={}), self.harm(path, kind)))
+
+    def search_and_lose(self):
+        self.once(lambda path: (self.client.post(f"/{self.name}/search", json={}), self.harm(path, "lost")))
+
+    def delete_in_bulk(self):
+        self.once(lambda path: self.client.post(f"/{self.name}/drop", json={"ids": [path.rpartition("/")[2]]}))
 
     def choose_id(self):
         self.create(id=random.randrange(10**8))

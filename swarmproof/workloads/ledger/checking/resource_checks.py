@@ -127,9 +127,10 @@ def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: 
         why = facts.doubt
     elif facts.excuses and check.verdict == INVALID:
         why = f"objects are missing or differ, but the script may have caused that: {min(facts.excuses)}"
+        why += f'; if it removes nothing, add harmless=["{min(facts.excuses)}"]'
     elif check.verdict == VALID and facts.suspects:
         count, reason = plural(len(facts.suspects), "object"), min(facts.suspects.values())
-        why = f"{count} lost or changed, perhaps by the script: {reason}; check those with a Ledger"
+        why = f"{count} lost or changed, perhaps by the script: {reason}"
     elif check.verdict == VALID and facts.unidentified:
         count, path = plural(len(facts.unidentified), "deleted object"), redact(facts.unidentified[0])
         why = f"{count} may have come back: {path} exists again, but another object may have got its id"

@@ -11,6 +11,8 @@ from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import Values, fields_of, values_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
+from swarmproof.workloads.ledger.checking import old_resource_notes
+from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, digests
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step
 
@@ -18,8 +20,6 @@ if TYPE_CHECKING:
     from swarmproof.workloads.ledger.history import LedgerHistory
 
 _ABSENT: Final = values_of(None)
-#: A request below an object's path is taken to be harmless once it has left so many objects intact, and most.
-_MIN_INTACT: Final = 5
 _ALL_EDITS: Final = "edits and deletions"
 _MOVED: Final = "a field that moves the object was sent"
 
@@ -62,7 +62,7 @@ def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
     facts, skips, cleaned = ResourceFacts(), [], None
     for event in events:
         note = event.value["note"]
-        if note == notes.SKIP:
+        if note in (notes.SKIP, notes.LINK):
             skips.append(event)
         elif note == notes.LEFT:
             facts.left_behind += map(str, event.value["paths"])
@@ -72,7 +72,11 @@ def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
             facts.races[event.value["race"]] = event.value
         else:
             {notes.PLAN: facts.plan, notes.PROOF: facts.proof, notes.LIST: facts.listing}[note].update(event.value)
-    narrowing = _Narrowing(ledger, facts)
+    if not facts.plan.get("has_links"):
+        skips = list(old_resource_notes.converted(skips))
+    narrowing = _Narrowing(
+        ledger, facts, {event.value["path"] for event in skips if event.value.get("what") == notes.LISTS}
+    )
     for event in skips:
         narrowing.skip(event)
     narrowing.apply()
@@ -82,7 +86,8 @@ def narrow(ledger: "LedgerHistory", events: Sequence[Event]) -> ResourceFacts:
 
 
 class _Narrowing:
-    def __init__(self, ledger: "LedgerHistory", facts: ResourceFacts) -> None:
+    def __init__(self, ledger: "LedgerHistory", facts: ResourceFacts, searches: set[str]) -> None:
+        self._searches = searches
         self._ledger, self._writes, self._facts = ledger, ledger.writes, facts
         self._rows: dict[str, list[int]] = defaultdict(list)
         for row, key in enumerate(ledger.writes.ids):
@@ -109,18 +114,21 @@ class _Narrowing:
         self._unseen: set[str] = set()
         #: The rows that may be absent.
         self._optional: set[int] = set()
-        #: By request, the objects below whose paths it was sent.
-        self._below: dict[str, set[str]] = defaultdict(set)
+        self._links = Links()
         #: By path, the start and the reason of each request that deleted what the object belongs to.
         self._cascades: dict[str, list[tuple[int, str]]] = defaultdict(list)
 
     def _note_stranger(self, key: str, request: str) -> None:
         """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
-        last = key.rpartition("/")[2]
-        if not any(map(str.isdigit, last)) and not last.endswith(("search", "query", "filter", "count")):
+        if not any(map(str.isdigit, key.rpartition("/")[2])) and key not in self._searches:
             self._facts.excuses.add(request)
 
     def skip(self, event: Event) -> None:
+        if event.value["note"] == notes.LINK or event.value["what"] in (notes.BELOW, notes.MEMBERS):
+            self._links.add(event)
+            if event.value.get("what") == notes.BELOW:
+                self._unseen.add(event.value["path"])
+            return
         key, what, why = (str(event.value[name]) for name in ("path", "what", "why"))
         if event.status == FAIL:
             why = f"{why}, but was refused"
@@ -136,41 +144,59 @@ class _Narrowing:
                 if path.startswith(f"{key}/") and self._writes.call_ns[rows[0]] < end_ns:
                     self._cascades[path].append((event.call_ns, why))
         elif what == notes.ANY:
-            self._facts.excuses.add(why)
+            self._facts.excuses.add(event.value.get("request", why))
         elif key not in self._rows:
             if what == notes.OBJECT:
-                self._note_stranger(key, why)
+                self._note_stranger(key, event.value.get("request", why))
         elif what == notes.OBJECT:
             self._release(key, why)
         elif what == notes.REFERRER:
             self._cascades[key].append((event.call_ns, why))
-        elif what == notes.BELOW:
-            self._below[why].add(key)
-            self._unseen.add(key)
         elif what == notes.HIDDEN:
             self._optional.update(self._rows[key])
             self._facts.skipped["the existence", why].add(key)
             if self._ledger.read and not (self._ledger.read.counts[key] or self._may_be_deleted(key)):
                 self._facts.released.add(key)
-        else:
+        elif what != notes.LISTS:
             self._leave_fields(key, why, event.value.get("fields"))
 
-    def _is_intact(self, key: str) -> bool:
-        """Return whether the final read shows the object as its acknowledged requests left it."""
-        read = self._ledger.read
-        assert read is not None
-        steps = [one for one in self._steps.get(key, ()) if one.kind != SAW]
-        return self._agrees(key, steps, read.field_values.get(key), exists=bool(read.counts[key]))
+    def _fate(self, key: str, ref: str, request: Event) -> Fate:
+        """Return what became of the object that this create made, or else of the one that had the path at the time."""
+        read, writes = self._ledger.read, self._writes
+        if read is None or key not in self._rows or key in self._cascades or self._rows[key][0] in self._optional:
+            return Fate.UNRELATED
+        rows = sorted(self._rows[key], key=writes.call_ns.__getitem__)
+        fitting = (
+            row for row in rows[::-1] if (writes.refs[row] == ref if ref else writes.call_ns[row] < request.call_ns)
+        )
+        row = next(fitting, rows[0])
+        until_ns = LARGEST if row == rows[-1] else writes.return_ns[rows[rows.index(row) + 1]]
+        steps = [step for step in self._steps.get(key, ()) if writes.call_ns[row] <= step.call_ns < until_ns]
+        edits = [step for step in steps if step.kind != SAW and step.outcome != REFUSED]
+        if not (read.counts[key] and row == rows[-1]):
+            deleted_ns = min((step.call_ns for step in edits if step.kind == DELETE), default=LARGEST)
+            misses = (step for step in steps if step.kind == SAW and step.values == _ABSENT)
+            is_gone = deleted_ns == LARGEST or any(request.call_ns < step.return_ns < deleted_ns for step in misses)
+            return Fate.GONE if is_gone and writes.outcomes[row] == ACKNOWLEDGED else Fate.UNRELATED
+        if any(step.outcome == INDETERMINATE for step in edits):
+            return Fate.UNCLEAR
+        if not self._agrees(key, row, edits, read.field_values.get(key), exists=True):
+            return Fate.CHANGED
+        end_ns = request.return_ns or LARGEST
+        may_have_moved = any(step.call_ns < end_ns and request.call_ns < step.return_ns for step in edits)
+        return Fate.UNRELATED if may_have_moved and request.value["note"] == notes.LINK else Fate.INTACT
 
-    def _agrees(self, key: str, steps: Sequence[Step], shown: Values | None, *, exists: bool) -> bool:
+    def _agrees(self, key: str, row: int, steps: Sequence[Step], shown: Values | None, *, exists: bool) -> bool:
         """Return whether a read shows what the create and these edits have certainly left."""
-        rows = self._rows[key]
-        if len(rows) > 1 or any(one.outcome == INDETERMINATE for one in steps):
+        if any(one.outcome == INDETERMINATE for one in steps):
             return False
         done = [one for one in steps if one.outcome == ACKNOWLEDGED]
         if any(one.kind == DELETE for one in done):
             return not exists
-        sent = (self._writes.field_values.get(rows[0]), *(one.values for one in done))
+        sent = (
+            self._kept(key, self._writes.field_values.get(row), self._ignored_by_create),
+            *(one.values for one in done),
+        )
         last = {name: digest for values in sent for name, digest in digests(self._kept(key, values)).items()}
         return exists and last.items() <= digests(shown).items()
 
@@ -186,8 +212,7 @@ class _Narrowing:
             return False
         if done_ns >= read.call_ns - (self._ledger.within_s or 0) * 1e9:
             return False
-        is_absent, ignored = read.values == _ABSENT, self._facts.proof.get("ignored_by_create")
-        return is_absent if ignored else not self._agrees(key, edits, read.values, exists=not is_absent)
+        return not self._agrees(key, rows[0], edits, read.values, exists=read.values != _ABSENT)
 
     def _may_be_deleted(self, key: str) -> bool:
         return any(one.kind == DELETE and one.outcome != REFUSED for one in self._steps.get(key, ()))
@@ -208,18 +233,22 @@ class _Narrowing:
         self._facts.released.add(key)
         read = self._ledger.read
         if read and not (read.counts[key] or self._may_be_deleted(key) or why in self._removing):
-            self._facts.suspects[key] = why
+            self._facts.suspects[key] = f"{why}; check those with a Ledger"
         self._facts.skipped["", why].add(key)
 
-    def _release_below(self) -> None:
-        for why, keys in self._below.items() if self._ledger.read else ():
-            differing = [key for key in keys if not self._is_intact(key)]
-            if why in self._removing or len(keys) - len(differing) < max(_MIN_INTACT, len(differing)):
-                for key in differing:
-                    is_decided = all(one.outcome != INDETERMINATE for one in self._steps.get(key, ()))
-                    if is_decided and why not in self._removing:
-                        self._facts.suspects[key] = why
-                    self._release(key, why)
+    def _release_links(self) -> None:
+        effects = list(self._links.effects(self._fate))
+        intended = {key for effect in effects if effect.is_intended for key, _, _ in effect.objects}
+        for link, is_intended, objects in effects:
+            self._removing.add(why := str(link))
+            remedy = advice(link, (effect.link for effect in effects))
+            for key, fate, at_ns in objects:
+                if fate in (Fate.GONE, Fate.CHANGED) and key not in intended:
+                    self._facts.suspects[key] = f"{why}; {remedy}"
+                if fate not in (Fate.INTACT, Fate.UNRELATED) and (is_intended or key not in intended):
+                    self._cascades[key].append((at_ns, why))
+                elif is_intended and key not in self._cascades:
+                    self._unseen.add(key)
 
     def _release_cascades(self) -> None:
         for key, requests in self._cascades.items():
@@ -229,8 +258,8 @@ class _Narrowing:
                 self._release(key, why)
 
     def apply(self) -> None:
+        self._release_links()
         self._release_cascades()
-        self._release_below()
         ledger, proof, writes = self._ledger, self._facts.proof, self._writes
         reuses_ids = proof.get("reuses_ids") or any(len(rows) > 1 for rows in self._rows.values())
         moving = set(proof.get("moving", ()))
@@ -240,7 +269,7 @@ class _Narrowing:
                 self._facts.left_behind.append(key)
                 is_done = any(one.kind == DELETE and one.outcome == ACKNOWLEDGED for one in steps)
                 if is_done and key in self._facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
-                    self._facts.suspects[key] = notes.QUERY
+                    self._facts.suspects[key] = f"{notes.QUERY}; check those with a Ledger"
             if len(rows) > 1:
                 self._check_same_id(key, rows, steps)
             if moving and any(
