@@ -96,6 +96,25 @@ class LateRead(NamedTuple):
     oldest_ns: int
 
 
+class OutsideRequests(NamedTuple):
+    """The writing requests of one kind that were sent outside all blocks, and not refused."""
+
+    name: str
+    method: str
+    #: With `{id}` for what varies; "" if the protocol has no paths.
+    path: str
+    #: For each ref or id in one: that, its place in the request, the end, whether it succeeded, and its traits.
+    named: Sequence[Sequence[Any]] = ()
+    #: The others that did not fail: their number, how many succeeded, and at how many different targets.
+    unnamed: int = 0
+    succeeded: int = 0
+    targets: int = 0
+    last_sent_ns: int = 0
+    last_ended_ns: int = 0
+    #: The number that were not examined.
+    omitted: int = 0
+
+
 class Reading(NamedTuple):
     """How the result of a final read was obtained."""
 
@@ -133,10 +152,14 @@ class Reading(NamedTuple):
     reverted: Sequence[Any] = ()
     #: The keys of changes and deletions that the list showed before the load.
     listed_before: Sequence[str] = ()
-    #: Each request name of the load that may have deleted or changed something, with its number of successes.
+    #: Up to 0.2.0, each request name that may have deleted or changed something, with its number of successes.
     edit_requests: Sequence[Sequence[Any]] = ()
     #: How often the `listen` function was called again; None for other readers.
     reconnections: int | None = None
+    #: The fields of each `OutsideRequests`, the first path that the reader requested, and how many old rows are gone.
+    outside: Sequence[Sequence[Any]] = ()
+    path: str = ""
+    old_rows_gone: int = 0
 
 
 def as_text(value: object) -> str:

@@ -3,7 +3,7 @@
 import inspect
 import sys
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from typing import Any, Final
 
@@ -21,6 +21,7 @@ from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, regis
 from swarmproof.workloads.ledger.recording.attempts import Statuses
 from swarmproof.workloads.ledger.recording.blocks import observe_from_test_start
 from swarmproof.workloads.ledger.recording.edits import Edit
+from swarmproof.workloads.ledger.recording.untracked import collect_untracked
 from swarmproof.workloads.ledger.recording.write import Write, Writer, key_text
 
 MAX_NAME_LENGTH: Final = 64
@@ -46,7 +47,8 @@ class Ledger:
     `client` is a requests session for the users' host, or for `host`; `login(client)` runs first. For a gRPC host,
     `client.channel` takes generated stubs. With TCP or WebSocket users, `client` has the methods of their client,
     on a connection of its own after `on_connect`; `user` selects one of several classes. `complete=True` declares that
-    the reader returns all rows, so that a short list is never taken for one page.
+    the reader returns all rows, so that a short list is never taken for one page. `harmless` lists requests outside the
+    blocks, such as "POST /orders/{id}/pay", that neither delete nor change an entry.
 
     `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
     requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses,
@@ -72,6 +74,7 @@ class Ledger:
         listen: Callable[[Any], Iterable[Any]] | None = None,
         user: type | None = None,
         complete: bool = False,
+        harmless: Sequence[str] = (),
     ) -> None:
         self.name = name
         readers = {"read": read, "lookup": lookup, "entries": entries, "entry": entry, "listen": listen}
@@ -91,12 +94,14 @@ class Ledger:
             self.within_s = _seconds(within)
             self.acknowledged, self.acknowledged_codes = _statuses("acknowledged", acknowledged)
             self.refused, self.refused_codes = _statuses("refused", refused)
+            self.harmless = _requests(harmless)
             self._validate()
         except (TypeError, ValueError) as error:
             raise type(error)(f"{self!r}: {error}") from None
         LEDGERS[name] = self
         register(self)
         observe_from_test_start()
+        collect_untracked()
         if self.has_values:
             follow_requests()
 
@@ -198,6 +203,12 @@ class Ledger:
 def _caller() -> tuple[str, int]:
     frame = sys._getframe(2)
     return frame.f_code.co_filename, frame.f_lineno
+
+
+def _requests(given: Any) -> tuple[str, ...]:
+    if not isinstance(given, list | tuple) or not all(isinstance(name, str) and " " in name.strip() for name in given):
+        raise TypeError('harmless= is a list of requests, such as ["POST /orders/{id}/pay"]')
+    return tuple(given)
 
 
 def _seconds(within: str | float | timedelta | None) -> float | None:

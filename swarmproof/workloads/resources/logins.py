@@ -15,6 +15,7 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction.known import remember_secret
 from swarmproof.core.redaction.names import may_be_secret
+from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
 from swarmproof.workloads.resources.clients import Call, covered
 from swarmproof.workloads.resources.turns import TURNS
@@ -89,7 +90,7 @@ class OwnSession(requests.Session):
         self.trust_env = False  # as in Locust's clients
 
     def send(self, request: Any, **options: Any) -> requests.Response:
-        with covered(), TURNS.take(request.method, is_own=True):
+        with covered(), unobserved(), TURNS.take(request.method, is_own=True):
             return super().send(request, **options)
 
 

@@ -82,6 +82,7 @@ class Resource:
             text = re.sub(r"^Ledger\(.*?\): ", "", str(error))
             text = text.replace("declare each ledger once, at the top level of a module", "pass another as name=")
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
+        ledger.harmless = tuple(harmless)
         declared = Declaration(ledger, routes, tuple(fields), update, body, scope, list, login, races, *effects)
         register(declared)
         WATCHERS[self.name] = Observer(declared)

@@ -84,7 +84,7 @@ def matches(templates: tuple[str, ...], request: str) -> bool:
 @functools.cache
 def _requests(templates: tuple[str, ...]) -> re.Pattern[str]:
     parts = (template.partition(" ") for template in templates)
-    return re.compile("|".join(f"{re.escape(method)} .*{_pattern(path)}/?" for method, _, path in parts if path))
+    return re.compile("|".join(f"{re.escape(method)} (?:/.*)?{_pattern(path)}/?" for method, _, path in parts if path))
 
 
 class Matcher:

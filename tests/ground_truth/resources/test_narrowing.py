@@ -5,9 +5,9 @@ import pytest
 from swarmproof.judge.checker import Asked
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.workloads.ledger.checking.checker import check_ledgers
+from swarmproof.workloads.ledger.checking.old_untracked import untracked
 from swarmproof.workloads.ledger.checking.resource_history import narrow
 from swarmproof.workloads.ledger.history import ledgers_in
-from swarmproof.workloads.ledger.recording.untracked import untracked
 from tests.ground_truth.values.test_model import KINDS, Story
 
 

@@ -1,52 +1,166 @@
-"""Keeps what the script itself deleted or changed, outside a ledger's blocks, from being blamed on the application."""
+"""Keeps what the script itself deleted or changed, outside a ledger's blocks, from being blamed on the application.
 
-from collections.abc import Iterator
+A request puts the entries in doubt whose refs or ids it contains, unless it has left others intact. If the ledger does
+not know the ids that the script uses, only the numbers of requests and entries can be compared.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from typing import Final
+
+import numpy as np
 
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import (
-    CHANGE,
-    DELETE,
-)
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, OutsideRequests
+from swarmproof.workloads.ledger.checking import old_untracked
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.entry_evidence import entries
-from swarmproof.workloads.ledger.checking.findings import (
-    LOST,
-    LOST_EDITS,
-    STALE_READS,
-    WRONG_CONTENTS,
-    Cause,
-    Doubt,
-)
-from swarmproof.workloads.ledger.recording.untracked import untracked
+from swarmproof.workloads.ledger.checking.findings import LOST, LOST_EDITS, STALE_READS, WRONG_CONTENTS, Cause, Doubt
+from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
+from swarmproof.workloads.resources.routes import shape_of
+
+#: What HTTP defines these methods to do. Any other request may do either.
+_EFFECTS: Final = {"DELETE": DELETE, "PUT": CHANGE, "PATCH": CHANGE}
+#: The paths of a ledger are taken from about so many of its writes and edits.
+_SAMPLED_BLOCKS: Final = 100
 
 
 def outside_edits(audit: Audit) -> Iterator[Doubt]:
-    """Each untracked deletion excuses one missing write. The untracked changes excuse all other contents, or none."""
-    if audit.leader:
+    if audit.leader or audit.tally is None:
         return
-    lost, edits, faults = audit.of(LOST), audit.edits, audit.asked.faults
-    # A list that never showed a key cannot show that it was deleted.
-    is_unproved = edits and edits.unmatched[DELETE] and not audit.how.lookup
-    count, what = _untracked(audit, DELETE) if lost or is_unproved else (0, "")
-    if count:
-        lost.sort(key=lambda found: -min((abs(found.step.call_ns - fault.effect_ns) for fault in faults), default=0))
-        text = f"{plural(len(lost[:count]), 'missing write')} may have been deleted: {what}" if lost else what
-        yield Doubt(Cause.OUTSIDE_EDIT, text, lost[:count])
-    differing = audit.of(LOST_EDITS, WRONG_CONTENTS, STALE_READS)
-    keys = {finding.key for finding in differing}
-    count, what = (
-        _untracked(audit, CHANGE) if edits and (keys or edits.unproved or edits.unmatched[CHANGE]) else (0, "")
-    )
-    if count and count >= len(keys):
-        text = f"{entries(len(keys))} with other contents may have been changed: {what}" if keys else what
-        yield Doubt(Cause.OUTSIDE_EDIT, text, differing)
+    yield from _Excuses(audit, DELETE, LOST).doubts()
+    yield from _Excuses(audit, CHANGE, LOST_EDITS, WRONG_CONTENTS, STALE_READS).doubts()
 
 
-def _untracked(audit: Audit, kind: str) -> tuple[int, str]:
-    """Count the changes or deletions that are recorded for no entry, and say what they were."""
-    count, name = untracked(kind, audit.how.edit_requests, audit.ledger, audit.everyone)
-    unmatched = audit.edits.unmatched[kind] if audit.edits else 0
-    if count:
-        return count + unmatched, f"{plural(count, 'request')} {name} succeeded outside a {kind}() block"
-    blocks = plural(unmatched, f"{kind}() block")
-    return unmatched, f"{blocks} named no entry that the reader lists; pass the ref, or assign() the id"
+class _Excuses:
+    """For the findings that one effect, `DELETE` or `CHANGE`, would explain."""
+
+    def __init__(self, audit: Audit, effect: str, *finding_kinds: str) -> None:
+        assert audit.tally is not None
+        self._audit, self._effect, self._tally = audit, effect, audit.tally
+        self._findings = audit.of(*finding_kinds)
+        faults_ns = [fault.effect_ns for fault in audit.asked.faults]
+        self._findings.sort(key=lambda found: -min((abs(found.step.call_ns - at_ns) for at_ns in faults_ns), default=0))
+        #: By ref, from when on a request can have caused its findings. Those furthest from a fault come first.
+        self._wrong: dict[str, int] = {}
+        for finding in self._findings:
+            at_ns = 0 if finding.kind == WRONG_CONTENTS else finding.step.call_ns
+            self._wrong[finding.key] = min(at_ns, self._wrong.get(finding.key, at_ns))
+        #: Those of them that no request explains yet.
+        self._open = dict(self._wrong)
+
+    def doubts(self) -> Iterator[Doubt]:
+        audit = self._audit
+        #: By name, how many unidentified entries its requests have affected, and how many they may have.
+        counts, guesses = Counter[str](), Counter[str]()
+        kinds = [OutsideRequests(*fields) for fields in audit.how.outside]
+        kinds = [*kinds, *old_untracked.converted(audit.ledger, audit.everyone)] if self._wrong else []
+        for kind in kinds:
+            if keys := self._named_by(kind):
+                counts[kind.name] += kind.omitted
+            if keys := keys or self._swept_by(kind):
+                yield self._doubt(keys, kind.name)
+        for kind in (kind for kind in kinds if any(at_ns < kind.last_ended_ns for at_ns in self._open.values())):
+            knows_ids = kind.named or (kind.targets and not audit.ledger.resource and any(audit.writes.ids))
+            if self._is_certain(kind) and not knows_ids:
+                counts[kind.name] += kind.unnamed + kind.omitted
+            elif self._may_affect_one_each(kind):
+                guesses[kind.name] += kind.unnamed + kind.omitted
+        counts[""] = audit.edits.unmatched[self._effect] if audit.edits else 0
+        if self._open and (both := counts + guesses).total() >= len(self._open):
+            yield self._doubt(list(self._open), both.most_common(1)[0][0])
+        elif self._open and counts.total() and self._effect == DELETE:
+            yield self._doubt(list(self._open)[: counts.total()], counts.most_common(1)[0][0])
+        elif counts[""] and not self._wrong and not (self._effect == DELETE and audit.how.lookup):
+            yield self._doubt([], "")  # a list that never showed a key cannot show its edit
+
+    def _doubt(self, keys: Sequence[str], request: str) -> Doubt:
+        """Without a request, the cause is the blocks whose keys the reader does not know."""
+        chosen, block = set(keys), f"{self._effect}() block"
+        self._open = {key: at_ns for key, at_ns in self._open.items() if key not in chosen}
+        text = f'{request} was sent outside a {block}; use one, or add harmless=["{request}"]'
+        if not request and self._audit.edits:
+            blocks = plural(self._audit.edits.unmatched[self._effect], block)
+            text = f"{blocks} named no entry that the reader lists; pass the ref, or assign() the id"
+        if chosen and self._effect == DELETE:
+            text = f"{plural(len(chosen), 'missing write')} may have been deleted: {text}"
+        elif chosen:
+            text = f"{entries(len(chosen))} with other contents may have been changed: {text}"
+        return Doubt(Cause.OUTSIDE_EDIT, text, [finding for finding in self._findings if finding.key in chosen])
+
+    def _named_by(self, kind: OutsideRequests) -> list[str]:
+        """Each place in the requests is judged by itself: one member may hold the id, and another a quantity."""
+        keys: list[str] = []
+        places: dict[tuple[int, bool], tuple[dict[str, Named], dict[str, Named]]] = defaultdict(lambda: ({}, {}))
+        for key, place, at_ns, has_succeeded, traits in kind.named:
+            affected, intact = places[place, key.isdecimal()]
+            for row in self._rows.get(key, [None]):
+                ref = key if row is None else self._audit.writes.refs[row]
+                # An edit may set the value that an entry has already, so it need not treat all alike.
+                named = Named(ref, ref if self._effect == CHANGE else "", set(traits))
+                if self._wrong.get(ref, at_ns) < at_ns:
+                    affected[ref] = named
+                elif has_succeeded and row is not None and ref not in self._wrong and self._is_intact(row, at_ns):
+                    intact[ref] = named
+        for (_, is_number), (affected, intact) in places.items():
+            # A number may be that of something else, as in DELETE /cart/5.
+            is_ours = not is_number or self._is_near(kind) or (len(affected) > 1 and not intact)
+            if self._is_certain(kind) or (is_ours and not is_harmless([*affected.values()], [*intact.values()])):
+                keys += affected
+        return keys
+
+    def _is_intact(self, row: int, at_ns: int) -> bool:
+        is_rewritten = self._effect == CHANGE and self._last_edit_ns.get(row, 0) > at_ns
+        return bool(self._tally.copies[row]) and self._audit.writes.return_ns[row] < at_ns and not is_rewritten
+
+    def _swept_by(self, kind: OutsideRequests) -> list[str]:
+        """A request to a whole collection may affect all earlier entries: by its method, or since none is left."""
+        keys = [key for key, at_ns in self._open.items() if at_ns < kind.last_ended_ns]
+        if self._is_certain(kind):
+            return keys if kind.path and not kind.path.rstrip("/").endswith("}") else []
+        is_any_left = self._tally.copies[np.asarray(self._audit.writes.return_ns) < kind.last_sent_ns].any()
+        has_emptied = self._effect == DELETE and kind.targets == 1 and len(keys) == len(self._open) and not is_any_left
+        # A common prefix is not enough here: POST /api/session may follow a restart that has lost everything.
+        is_below = not kind.path or any(path[-1] in _segments(kind.path) for path in self._paths)
+        return keys if has_emptied and is_below else []
+
+    def _may_affect_one_each(self, kind: OutsideRequests) -> bool:
+        """Return whether enough entries are affected for that. Away from the ledger's paths, the numbers must agree."""
+        count, affected = (kind.targets if kind.targets > 1 else kind.succeeded) + kind.omitted, len(self._open)
+        unnoticed = self._audit.how.old_rows_gone + len(self._tally.absent_indeterminate)
+        has_other_effect = kind.method in _EFFECTS and (kind.named or not self._is_certain(kind))
+        if has_other_effect or count > affected + (affected if self._effect == CHANGE else unnoticed):
+            return False
+        return self._is_near(kind) or (kind.targets > 1 and 0 <= affected - count <= kind.unnamed - kind.succeeded)
+
+    def _is_certain(self, kind: OutsideRequests) -> bool:
+        return _EFFECTS.get(kind.method) == self._effect and self._is_near(kind)
+
+    def _is_near(self, kind: OutsideRequests) -> bool:
+        """Return whether its path ends in a collection of the ledger, or in an action on one."""
+        last = _segments(kind.path)[-1 if kind.method in _EFFECTS else -2 :]
+        return not (last and self._paths) or any(segment in path for segment in last for path in self._paths)
+
+    @cached_property
+    def _paths(self) -> list[list[str]]:
+        writes, steps = self._audit.writes, [step for step in self._audit.steps if step.kind != SAW]
+        traces = [*map(writes.trace, range(0, len(writes.refs), len(writes.refs) // _SAMPLED_BLOCKS + 1))]
+        traces += [step.trace for step in steps[:: len(steps) // _SAMPLED_BLOCKS + 1]]
+        paths = {self._audit.how.path, *(attempt.path for trace in traces for attempt in trace.attempts)}
+        return list(filter(None, map(_segments, set(map(shape_of, paths)))))
+
+    @cached_property
+    def _rows(self) -> dict[str | None, list[int | None]]:
+        writes, rows = self._audit.writes, defaultdict[str | None, list[int | None]](list)
+        for row, key in (*enumerate(writes.refs), *enumerate(writes.ids), *writes.further_ids):
+            rows[key].append(row)
+        return rows
+
+    @cached_property
+    def _last_edit_ns(self) -> dict[int | None, int]:
+        return {entry.row: step.return_ns for entry in self._audit.entries for step in entry.edits()}
+
+
+def _segments(path: str) -> list[str]:
+    return [segment.partition(".")[0] for segment in path.split("/")[1:] if segment not in ("", "{id}")]

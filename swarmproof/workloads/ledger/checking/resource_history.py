@@ -290,9 +290,6 @@ class _Narrowing:
         for row in self._optional:  # a deletion that may have happened, and that no request describes
             at_ns = writes.call_ns[row]
             ledger.steps.append(Step(DELETE, writes.refs[row], None, at_ns, LARGEST, INDETERMINATE, ""))
-        if ledger.read:  # Locust's statistics may show the requests of a native client, if nothing else explains them
-            names = () if self._facts.foreign_edits or self._facts.skipped else ledger.read.how.edit_requests
-            ledger.read.how = ledger.read.how._replace(edit_requests=[one for one in names if "/" in one[0]])
 
     def _leave_successor(self, key: str, identity: Identity) -> None:
         assert self._ledger.read is not None

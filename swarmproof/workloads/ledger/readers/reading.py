@@ -12,7 +12,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.observers import bypass_faults
 from swarmproof.records.histories.events import EventLog
-from swarmproof.records.histories.ledgers import LedgerLog, Reading
+from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run.faults import NETWORK_KINDS, read_faults
 from swarmproof.workloads.ledger.readers.expectations import Expectations, ValueSeries, writes_and_expectations
@@ -23,7 +23,8 @@ from swarmproof.workloads.ledger.readers.read_pages import why_truncated
 from swarmproof.workloads.ledger.readers.read_series import ReadSeries
 from swarmproof.workloads.ledger.readers.read_writes import GENERATED_REF, Write, own_prefixes
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
-from swarmproof.workloads.ledger.recording.untracked import successes
+from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
+from swarmproof.workloads.resources.routes import matches, shape_of
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger
@@ -243,7 +244,7 @@ class FinalRead:
             return
         is_lookup = self.reader.ledger.lookup is not None
         how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, self._doubt())
-        how = self._with_findings(how)._replace(edit_requests=successes(self.reader.environment.stats))
+        how = self._with_findings(how)
         log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored, values=snapshot.field_values)
 
     def _with_findings(self, how: Reading) -> Reading:
@@ -266,6 +267,9 @@ class FinalRead:
             foreign=0 if old_rows is None else max(0, snapshot.foreign_rows - len(snapshot.lookalikes) - old_rows),
             unmatched=None if how.lookup else snapshot.foreign_rows,
             has_baseline=old_rows is not None,
+            outside=self._outside(),
+            path=redact(shape_of(self.reader.trace.first_path)),
+            old_rows_gone=max(0, (old_rows or 0) - snapshot.foreign_rows),
             late=() if series.vanished else self._lateness.findings(snapshot.has),  # a stale copy proves no delay
             ignores_ids=self.reader.ignores_ids,
             has_values=self.reader.ledger.has_values,
@@ -274,6 +278,15 @@ class FinalRead:
             reverted=_counted(self._values.reverted),
             reconnections=self.reader.listener.reconnections if self.reader.listener else None,
         )
+
+    def _outside(self) -> list[OutsideRequests]:
+        """A `Resource` sees all requests itself, except those of native clients."""
+        ledger = self.reader.ledger
+        if self._parent or not (self._missing or ledger.has_values):
+            return []
+        keys = (key for write in self._writes for key in (write.ref, write.key))
+        kinds = UNTRACKED.about(keys, only_events=ledger.driver is not None)
+        return [kind for kind in kinds if not matches(ledger.harmless, kind.name)]
 
     def _doubt(self) -> str:
         reader = self.reader

@@ -1,71 +1,191 @@
-"""Deletions and edits that the script made outside a ledger's blocks. They show in Locust's statistics."""
+"""Collects the writing requests outside all blocks, with which the script may itself have deleted or changed entries.
 
+Their words may be secrets. They stay in memory as digests, and only the refs and ids among them are stored.
+"""
+
+import functools
 import re
+import time
+import zlib
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
+from urllib.parse import unquote
+
+from locust import events
 
 from swarmproof.core.redaction import redact
-from swarmproof.records.histories.block_traces import BlockTrace
-from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE, trace_of
-from swarmproof.workloads.ledger.history import LedgerHistory
+from swarmproof.load.fleet.recording.observers import is_observing
+from swarmproof.load.locust_adapter.attempts.subscription import subscribe
+from swarmproof.records.clock import read_clock, shift_ns
+from swarmproof.records.histories.ledgers import OutsideRequests
+from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.call_log import Moment
+from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Decision, Delivery, Kind
+from swarmproof.workloads.resources.routes import shape_of
 
-_DELETING: Final = "delete|remove|destroy|purge"
-_CHANGING: Final = "edit|update|modify|rename|change"
-_VERBS: Final = f"{_DELETING}|{_CHANGING}"
-#: By kind of step, the names of its requests, and those requests in the description of a block.
-_NAMES: Final = {
-    kind: re.compile(rf"^(?:{methods}) |^(?!GET ).*[ /_.](?:{verbs})(?![a-z])", re.IGNORECASE)
-    for kind, methods, verbs in ((DELETE, "DELETE", _DELETING), (CHANGE, "PUT|PATCH", _CHANGING))
-}
-_NOUN: Final = re.compile(rf"(?<=/)(?!(?:{_VERBS}|id)\b)([a-z_-]+?)(?:e?s)?(?=[/. ?]|$)", re.IGNORECASE)
-_MAX_NAMES: Final = 200
-
-
-def successes(stats: Any) -> list[tuple[str, int]]:
-    """Return the number of successes of each request name that may have deleted or changed something."""
-    counts: dict[str, int] = {}
-    for entry in stats.entries.values():
-        name = re.sub(r"[^/ ]*\d[^/ ]*", "*", f"{entry.method} {entry.name}".partition("?")[0])
-        if any(pattern.search(name) for pattern in _NAMES.values()) and (name in counts or len(counts) < _MAX_NAMES):
-            counts[name] = counts.get(name, 0) + entry.num_requests - entry.num_failures
-    return [(redact(name), count) for name, count in counts.items() if count]
-
-
-def untracked(
-    kind: str, names: Iterable[Sequence[Any]], ledger: LedgerHistory, everyone: Iterable[LedgerHistory]
-) -> tuple[int, str]:
-    """Return how many requests of this kind succeeded outside the blocks, and the name of most of them.
-
-    A name with a path counts if it ends in a noun of this ledger's requests.
-    """
-    matching = [(str(name), int(count)) for name, count in names if _NAMES[kind].search(name)]
-    if not matching:
-        return 0, ""
-    shapes = {re.sub(r"\d", "0", attempt.name) for trace, _ in _blocks(ledger) for attempt in trace.attempts}
-    nouns = {noun.lower() for shape in shapes for noun in _NOUN.findall(shape)}
-    related = [one for one in matching if not nouns or _last_noun(one[0]) in (None, *nouns)]
-    count = min(
-        sum(one[1] for one in related) - _tracked(kind, ledger),
-        sum(one[1] for one in matching) - sum(_tracked(kind, one) for one in everyone),
-    )
-    return (count, max(related, key=lambda one: one[1])[0]) if count > 0 else (0, "")
+_REPORT_KEY: Final = "swarmproof_outside"
+#: Requests are examined in batches, once they have ended. So many are waited for.
+_BATCH: Final = 20
+_MAX_PENDING: Final = 1000
+#: A process examines the first requests of each kind and a sample of the rest, until it has so many words.
+_MAX_KINDS: Final = 200
+_FIRST_REQUESTS: Final = 2000
+_SAMPLE_EVERY: Final = 100
+_MAX_WORDS: Final = 500_000
+_MAX_TRAITS: Final = 12
+_NOT_APPLIED: Final = frozenset({307, 308, *range(400, 500)})
+_FAILURES: Final = (Decision.FAILED, Decision.REJECTED)
+_WORD: Final = re.compile(r"[\w@-]+(?:\.[\w@-]+)*", re.ASCII)
+#: A binary format may put letters next to a generated ref or a UUID.
+_EMBEDDED: Final = re.compile(r"r[0-9a-f]{19}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
-def _blocks(ledger: LedgerHistory) -> Iterator[tuple[BlockTrace, str]]:
-    """Yield the description and kind of each block."""
-    yield from ((trace_of(text), WRITE) for text in ledger.writes.requests if text)
-    steps = ledger.resource.all_steps if ledger.resource else ledger.steps
-    yield from ((step.trace, step.kind) for step in steps if step.kind != SAW)
+class _Kind(NamedTuple):
+    method: str
+    path: str
+    #: Its name in the statistics tells the operations of one endpoint apart.
+    name: str
+    is_rpc: bool
+    is_event: bool
 
 
-def _tracked(kind: str, ledger: LedgerHistory) -> int:
-    """A block has its request's path, not its name, so one of this kind counts whatever its path."""
-    total = 0
-    for trace, of_block in _blocks(ledger):
-        done = {attempt.name for attempt in trace.attempts if attempt.is_success or attempt.is_redirect}
-        total += sum(1 for part in done if _NAMES[kind].search(part)) or (of_block == kind and bool(done))
-    return total
+class _Request(NamedTuple):
+    sent_ns: int
+    ended_ns: int
+    #: None if it got no response.
+    has_succeeded: bool | None
+    #: The digest of what it is aimed at.
+    target: int
+    #: For each word, its digest and its place: 8 bits of the latest word without digits, such as a member's name.
+    words: Sequence[int]
+    places: Sequence[int]
 
 
-def _last_noun(name: str) -> str | None:
-    return next((noun.lower() for noun in reversed(_NOUN.findall(name))), None)
+@functools.lru_cache(_MAX_KINDS)
+def _kind(method: str, path: str, name: str, is_http: bool, is_event: bool) -> _Kind:
+    has_path = (is_http or is_event) and "/" in path
+    shape = shape_of(path) if is_http or is_event else path
+    return _Kind(method, shape, shape_of(name.partition("?")[0]), not has_path, is_event)
+
+
+def _digest(text: str) -> int:
+    data = text.encode(errors="replace")
+    return zlib.crc32(data) << 32 | zlib.adler32(data)
+
+
+def _examined(call: CallOutcome, has_succeeded: bool | None, *, has_id: bool) -> _Request:
+    text = unquote(f"{call.path} {call.query} {call.request.decode('latin-1')}")
+    place, words = 0, dict.fromkeys((_digest(word), 0) for word in _EMBEDDED.findall(text))
+    for word in _WORD.findall(text):
+        if ((digest := _digest(word)), 0) not in words:
+            words[digest, place] = None
+        if word.replace("_", "").replace("-", "").isalpha():
+            place = digest >> 56
+    digests, places = zip(*words, (0, place), strict=True)
+    ended_ns, target = call.ended_ns or time.monotonic_ns(), _digest(call.path if has_id else text)
+    return _Request(call.sent_ns, ended_ns, has_succeeded, target, digests, places)
+
+
+class Untracked:
+    """The requests of one test. Workers pass theirs to the master with their reports."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._pending: list[tuple[CallOutcome, bool]] = []
+        self._requests: dict[_Kind, list[_Request]] = defaultdict(list)
+        self._seen, self._omitted = Counter[_Kind](), Counter[_Kind]()
+        self._words, self._flush_at = 0, _BATCH
+
+    def on_attempt(self, call: CallOutcome) -> None:
+        if not call.in_block and not is_observing():
+            if len(self._pending) >= self._flush_at:
+                self._flush(_MAX_PENDING)
+            self._pending.append((call, call.kind is Kind.EVENT))
+
+    def _flush(self, awaited: int) -> None:
+        """Examine all but so many of the newest requests that have not ended."""
+        pending, self._pending = self._pending, []
+        for call, is_event in reversed(pending):
+            if not call.ended_ns and len(self._pending) < awaited:
+                self._pending.append((call, is_event))
+            else:
+                self.add(call, is_event=is_event)
+        self._pending.reverse()
+        self._flush_at = len(self._pending) * 5 // 4 + _BATCH
+
+    def add(self, call: CallOutcome, *, is_event: bool = False) -> None:
+        is_http = call.kind is Kind.HTTP
+        is_refused = call.code in _NOT_APPLIED if is_http else call.answer is Answer.REFUSAL
+        if is_refused or call.delivery is Delivery.NOT_SENT or not call.writes:
+            return
+        kind = _kind(call.request_type, call.path, call.name, is_http, is_event)
+        if len(self._seen) >= _MAX_KINDS and kind not in self._seen:
+            kind = _Kind(call.request_type, "(other)", "", True, is_event)
+        has_failed = call.answer is Answer.ERROR or call.decision in _FAILURES
+        seen = self._seen[kind] = self._seen[kind] + 1
+        if self._words < _MAX_WORDS and (seen <= _FIRST_REQUESTS or seen % _SAMPLE_EVERY == 0):
+            request = _examined(call, False if has_failed else bool(call.answer) or None, has_id=kind.path != call.path)
+            self._requests[kind].append(request)
+            self._words += len(request.words)
+        else:
+            self._omitted[kind] += not has_failed
+
+    def on_report_to_master(self, data: dict[str, Any], **_: Any) -> None:
+        self._flush(_MAX_PENDING if self._pending and recorder.events is not None else 0)
+        if kinds := {*self._requests, *self._omitted}:
+            batches = [(kind, self._requests.pop(kind, []), self._omitted.pop(kind, 0)) for kind in kinds]
+            data[_REPORT_KEY] = read_clock(), batches
+
+    def on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
+        clock, batches = data.get(_REPORT_KEY, (None, ()))
+        for fields, requests, omitted in batches:
+            kind, shift = _Kind(*fields), shift_ns(clock, read_clock())
+            self._requests[kind] += [_Request(sent + shift, ended + shift, *rest) for sent, ended, *rest in requests]
+            self._omitted[kind] += omitted
+
+    def about(self, keys: Iterable[str], *, only_events: bool = False) -> Iterator[OutsideRequests]:
+        """Yield each kind of request, with those of a ledger's refs and ids that it contained."""
+        self._flush(0)
+        kinds = sorted({*self._requests, *self._omitted})
+        kinds = [kind for kind in kinds if not only_events or (kind.is_event and not kind.is_rpc)]
+        by_digest = {_digest(key): key for key in keys} if kinds else {}
+        for kind in kinds:
+            named, unnamed = [], []
+            for request in self._requests[kind]:
+                found = [pair for pair in zip(request.words, request.places, strict=True) if pair[0] in by_digest]
+                facts = request.ended_ns, bool(request.has_succeeded), list(dict.fromkeys(request.places))[:_MAX_TRAITS]
+                named += [[by_digest[word], place, *facts] for word, place in found]
+                if not found and request.has_succeeded is not False:
+                    unnamed.append(request)
+            done = [request for request in unnamed if request.has_succeeded]
+            yield OutsideRequests(
+                redact(f"{kind.method} {kind.path}"),
+                kind.method,
+                "" if kind.is_rpc else redact(kind.path),
+                named=named,
+                unnamed=len(unnamed),
+                succeeded=len(done),
+                targets=len({request.target for request in done}),
+                last_sent_ns=max((request.sent_ns for request in done), default=0),
+                last_ended_ns=max((request.ended_ns for request in unnamed), default=0),
+                omitted=self._omitted[kind],
+            )
+
+
+UNTRACKED: Final = Untracked()
+
+
+@functools.cache
+def collect_untracked() -> None:
+    """In each test of this process, from now on."""
+
+    def on_test_start(**_: Any) -> None:
+        UNTRACKED.reset()
+        subscribe(UNTRACKED.on_attempt, Moment.BEGUN)
+
+    events.test_start.add_listener(on_test_start)
+    events.report_to_master.add_listener(UNTRACKED.on_report_to_master)
+    events.worker_report.add_listener(UNTRACKED.on_worker_report)

@@ -1,0 +1,88 @@
+"""Requests outside the blocks excuse what they did and no loss, whatever they are called."""
+
+import json
+
+import msgpack
+import pytest
+
+from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Kind
+from swarmproof.workloads.ledger.recording import untracked
+from tests.ground_truth.renaming import Renaming
+from tests.ground_truth.values.test_model import Story
+
+ALL, SOME = range(1, 21), (3, 4, 9, 17)
+WORDS = ("orders", "cart", "act", "order", "quantity", "rpc", "label")
+LATER_NS = 10**12
+
+
+def ref_of(number):
+    return f"r{number:019x}"
+
+
+def check(request, named, *, gone=(), changed=(), has_ids=True, status=200, seed=0):
+    """A worker sends the request once for each number in `named`, after all orders were written."""
+    rename, story, worker, master = Renaming(WORDS, seed), Story(), untracked.Untracked(), untracked.Untracked()
+    for number in ALL:
+        story.write(ref_of(number), "new", id=str(number) if has_ids else None, request=rename("POST /orders -> 201"))
+    for number in named:
+        fields = {"id": number, "ref": ref_of(number), "fate": number in gone, "all": json.dumps(list(gone))}
+        method, path, body = f"{rename(request).format(**fields)} ".split(" ", 2)
+        call = CallOutcome(Kind.HTTP, method, path, rename("label"), LATER_NS, request=body.encode(), code=status)
+        call.ended_ns, call.answer = LATER_NS + 1, Answer.REPLY if status == 200 else Answer.ERROR
+        worker.add(call)
+    worker.on_report_to_master(report := {})
+    master.on_worker_report(msgpack.loads(msgpack.dumps(report)))
+    outside = list(master.about([*map(ref_of, ALL), *map(str, ALL if has_ids else ())]))
+    table = {ref_of(number): "other" if number in changed else "new" for number in ALL if number not in gone}
+    return story.check(table, outside=outside)
+
+
+@pytest.mark.parametrize("has_ids", [True, False])
+@pytest.mark.parametrize(
+    ("sent", "named", "gone", "lost"),
+    [
+        ("DELETE /orders/{id}", SOME, SOME, 0),
+        ("DELETE /orders/{id}", SOME[:3], SOME, 1),
+        ("POST /orders/{id}/act", SOME, SOME, 0),
+        ("POST /act/{id}", SOME, SOME, 0),
+        ("POST /act order={ref}", [5], [5], 0),
+        ("POST /act order={id}&quantity=1", SOME, SOME, 0),
+        ("POST /rpc {fate} {ref}", ALL, SOME, 0),
+        ("DELETE /orders", [0], SOME, 0),
+        ("POST /orders/act", [0], ALL, 0),
+        ("POST /orders/act", SOME, SOME, 0),
+        ("POST /orders/act", ALL, SOME, 4),
+        ("POST /cart quantity=0", SOME, SOME, 4),
+        ("POST /cart quantity=5", ALL, [5], 1),
+        ("DELETE /cart/{id}", [5], [5], 1),
+        ("DELETE /cart/{id}", ALL, SOME, 4),
+        ("POST /orders/{id}/act", ALL, SOME, 4),
+        ("POST /act order={ref}", ALL, ALL[:15], 15),
+    ],
+)
+def test_missing_writes(sent, named, gone, lost, has_ids):
+    for seed in range(3):
+        result = check(sent, named, gone=gone, has_ids=has_ids, seed=seed)
+        assert (result.verdict, result.evidence["lost"]) == (("invalid", lost) if lost else ("unknown", None))
+    assert check(sent, named, has_ids=has_ids).verdict == "valid"
+
+
+def test_a_deletion_excuses_only_the_entries_that_it_names():
+    assert check("POST /act {all}", [0], gone=SOME).verdict == "unknown"
+    assert check("DELETE /orders/{id}", [1, 2, 99], gone=SOME).evidence["lost"] == len(SOME)
+    assert check("DELETE /orders/{id}", range(90, 99), gone=SOME).evidence["lost"] == len(SOME)
+    assert check("DELETE /orders/{id}", SOME, gone=SOME, status=404).evidence["lost"] == len(SOME)
+    assert check("DELETE /orders/{id}", SOME, gone=SOME, status=504).verdict == "unknown"
+
+
+@pytest.mark.parametrize("has_ids", [True, False])
+def test_other_contents(has_ids):
+    cases = ("PATCH /orders/{id}", ALL), ("POST /orders/{id}/act", SOME), ("POST /orders/{id}/act", ALL)
+    verdicts = [check(*case, changed=SOME, has_ids=has_ids).verdict for case in cases]
+    assert verdicts == ["unknown", "unknown", "invalid"]
+
+
+def test_the_requests_beyond_the_limit_are_counted(monkeypatch):
+    monkeypatch.setattr(untracked, "_FIRST_REQUESTS", 5)
+    assert check("POST /act/{ref}", ALL[:15], gone=ALL[:15]).verdict == "unknown"
+    assert check("POST /act/{ref}", ALL, gone=SOME).evidence["lost"] == len(SOME)
