@@ -19,7 +19,18 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from tests.ground_truth.ledgers.cases import CASES, ERROR_PAGE, HANG, PAGE, RESET, REUSE_IDS, UNSENT, WIPE, WITHIN_S
+from tests.ground_truth.ledgers.cases import (
+    CASES,
+    ERROR_PAGE,
+    HANG,
+    PAGE,
+    RESET,
+    REUSE_IDS,
+    UNSENT,
+    WIPE,
+    WITHIN_S,
+    rename,
+)
 
 Reply = tuple[int | str, Any]
 
@@ -163,7 +174,7 @@ class Handler(BaseHTTPRequestHandler):
         content = json.dumps(answer).encode()
         self.send_response(status)
         if status == 303:
-            self.send_header("Location", "/login")
+            self.send_header("Location", rename("/login"))
         self.send_header("Content-Type", "application/json; charset=utf-8")
         self.send_header("Content-Length", str(len(content)))
         self.end_headers()
@@ -173,7 +184,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def _serve(self, method: str, path: str, body: Any, token: str | None = None) -> Reply:
         with self.server.application.lock:
-            return self.server.application.serve(method, path, body, token)
+            return self.server.application.serve(method, rename(path), rename.members(body), token)
 
     def log_message(self, *_: Any) -> None:
         pass

@@ -2,6 +2,8 @@
 
 from typing import NamedTuple
 
+from tests.ground_truth.renaming import Renaming
+
 VALID, INVALID, UNKNOWN = "valid", "invalid", "unknown"
 #: Replies other than a plain status.
 RESET, HANG, ERROR_PAGE, UNSENT = "reset", "hang", "200 with an error", "unsent"
@@ -10,7 +12,6 @@ WIPE, ROLL_BACK, REUSE_IDS = "wipe", "roll back", "reuse ids"
 
 HTTP_USERS = ("http", "locust-fast", "fast")
 CLIENTS = (*HTTP_USERS, "requests", "urllib", "socket")
-PAGE = 10
 WITHIN_S = 4
 
 
@@ -130,6 +131,10 @@ INVARIANTS = {
     "has a typo": (UNKNOWN, "no-such-table"),
     "is not logged in": (UNKNOWN, "reader-swallows-401"),
 }
+
+rename = Renaming([*CASES, "login", "beacon", "form", "page", "shop", "disturb"])
+#: A table has 3 old rows and 12 new ones.
+PAGE = rename.size(10, range(5, 12))
 
 
 def with_verdicts(*verdicts: str) -> tuple[str, ...]:

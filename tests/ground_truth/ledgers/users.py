@@ -18,7 +18,7 @@ import requests
 
 import swarmproof
 from swarmproof import Ledger, invariant
-from tests.ground_truth.ledgers.cases import CASES, INVARIANTS, PAGE, chosen
+from tests.ground_truth.ledgers.cases import CASES, INVARIANTS, PAGE, chosen, rename
 
 WRITES_BEFORE, WRITES_AFTER = 3, 9
 LEDGERS: dict[str, Ledger] = {}
@@ -26,7 +26,7 @@ LEDGERS: dict[str, Ledger] = {}
 
 def reader_of(name: str) -> dict[str, Callable[..., Any]]:
     def get(client: Any, view: str = "all") -> Any:
-        return client.get(f"/{name}/{view}").json()
+        return client.get(rename(f"/{name}/{view}")).json()
 
     def pages(client: Any) -> Iterator[str]:
         for number in range(100):
@@ -46,10 +46,10 @@ def reader_of(name: str) -> dict[str, Callable[..., Any]]:
             return [ref for (ref,) in database.execute("SELECT ref FROM rows WHERE name = ?", (name,))]
 
     def log_in(client: Any) -> None:
-        client.headers["Authorization"] = client.post("/login").json()["token"]
+        client.headers["Authorization"] = client.post(rename("/login")).json()["token"]
 
     def exists(client: Any, key: str) -> bool:
-        return client.get(f"/{name}/ref/{key}").status_code == 200
+        return client.get(rename(f"/{name}/ref/{key}")).status_code == 200
 
     paged = {"read": pages}
     newest = {"read": lambda client: get(client, "refs")[::-1][:PAGE]}
@@ -73,7 +73,7 @@ def reader_of(name: str) -> dict[str, Callable[..., Any]]:
         "whole-rows": {"read": get},
         "empty": {"read": lambda client: []},
         "first-page": {"read": lambda client: get(client, "refs")[:PAGE]},
-        "always-true": {"lookup": lambda client, key: client.get(f"/{name}/all").ok},
+        "always-true": {"lookup": lambda client, key: client.get(rename(f"/{name}/all")).ok},
     }[CASES[name].reader]
 
 
@@ -88,7 +88,7 @@ def declare(names: tuple[str, ...]) -> None:
 
 def rows_match_receipts(table: str) -> Callable[[Any], None]:
     def check(client: Any) -> None:
-        for totals in client.get(f"/{table}/totals").json():
+        for totals in client.get(rename(f"/{table}/totals")).json():
             assert totals["rows"] == totals["receipts"], totals
 
     return check
@@ -130,36 +130,38 @@ class Customer(locust.User):
     def idle(self) -> None:
         for method in ("GET", "POST", "PUT"):
             with contextlib.suppress(OSError):  # urllib raises for a 503
-                self.send(method, "/beacon")
+                self.send(method, rename("/beacon"))
         time.sleep(0.2)
 
     def send(self, method: str, path: str, body: Any = None) -> int:
-        return self.client.request(method, path, json=body, name="shop").status_code
+        return self.client.request(method, path, json=body, name=rename("shop")).status_code
 
     def order(self, name: str, disturb: bool) -> None:
-        writer, path = CASES[name].writer, f"/{name}"
+        writer, path = CASES[name].writer, rename(f"/{name}")
         unsent = writer == "closed-port" and disturb
         url = f"http://127.0.0.1:{self.state()['closed_port']}{path}" if unsent else path
         own_ref = [uuid.uuid4()] if writer == "uuid" else []
         with contextlib.suppress(OSError, http.client.HTTPException), LEDGERS[name].write(*own_ref) as ref:
-            body = {"ref": ref, "disturb": disturb}
+            body = {"ref": ref, rename("disturb"): disturb}
             self.attempt(writer, url, body)
         if unsent:
             self.send("POST", path, body)  # only logged
 
     def attempt(self, writer: str, path: str, body: dict[str, Any]) -> None:
         if writer == "assign":
-            response = self.client.post(path, json=body, name="shop")
+            response = self.client.post(path, json=body, name=rename("shop"))
             if response.status_code == 201:
                 body["ref"].assign(response.json()["id"])
         elif writer in ("validate", "tolerate"):
-            with self.client.post(path, json=body, name="shop", catch_response=True) as response:
+            with self.client.post(path, json=body, name=rename("shop"), catch_response=True) as response:
                 if "error" in response.json():
                     response.failure("not stored")
                 elif writer == "tolerate":
                     response.success()
         elif writer == "impatient":
-            self.client.post(path, json=body, name="shop", timeout=(60, 0.05 if body["disturb"] else 60))
+            self.client.post(
+                path, json=body, name=rename("shop"), timeout=(60, 0.05 if body[rename("disturb")] else 60)
+            )
         elif writer == "retry":
             with contextlib.suppress(OSError):
                 if self.send("POST", path, body) == 201:
@@ -168,10 +170,10 @@ class Customer(locust.User):
         else:
             write = ("PUT" if writer == "put" else "POST", path, body)
             for request in {
-                "form": [("GET", "/form"), write],
-                "login": [("POST", "/login"), write],
-                "beacon": [write, ("POST", "/beacon")],
-                "view": [write, ("GET", "/broken" if body["disturb"] else "/form")],
+                "form": [("GET", rename("/form")), write],
+                "login": [("POST", rename("/login")), write],
+                "beacon": [write, ("POST", rename("/beacon"))],
+                "view": [write, ("GET", "/broken" if body[rename("disturb")] else rename("/form"))],
             }.get(writer, [write]):
                 self.send(*request)
 

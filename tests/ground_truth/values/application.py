@@ -13,6 +13,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from queue import Queue
 
+from tests.ground_truth.values.cases import rename
+
 NOTIFY_S = 0.5
 
 
@@ -27,6 +29,8 @@ class Application:
         self._calls, self._cache = Counter(), {}
 
     def handle(self, method, behaviour, table, id=None, body=None):
+        if id == "beacon":
+            return 200, {}
         self._calls[method, table] += 1
         is_third = self._calls[method, table] % 3 == 0
         rows = {one[0]: dict(zip(("id", "ref", "state", "file"), one, strict=True)) for one in self._rows(table)}
@@ -86,14 +90,14 @@ class Handler(BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def handle_request(self):
-        parts = self.path.split("/")[1:]
+        parts = rename(self.path).split("/")[1:]
         if parts[0] == "events":
             self._stream(parts[1])
             return
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
         with application.lock:
-            status, answer = application.handle(self.command, *parts, body=body)
-        content = json.dumps(answer).encode()
+            status, answer = application.handle(self.command, *parts, body=rename.members(body))
+        content = json.dumps(rename.members(answer)).encode()
         head = f"HTTP/1.1 {status} X\r\nContent-Type: application/json\r\nContent-Length: {len(content)}\r\n\r\n"
         self.wfile.write(head.encode() + content)
 

@@ -2,6 +2,8 @@
 
 from typing import NamedTuple
 
+from tests.ground_truth.renaming import Renaming
+
 USERS, ROUNDS = 2, 6
 
 
@@ -38,3 +40,5 @@ CASES = {
     "untracked-patch": Case("unknown", untracked="PATCH"),
     **{f"notifies-{one}": Case("valid", one, has_listener=True) for one in ("plain", "mute", "echoes")},
 }
+
+rename = Renaming([*CASES, *(case.behaviour for case in CASES.values()), "state", "file", "beacon"])
