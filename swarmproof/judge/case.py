@@ -21,7 +21,7 @@ from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import RECOVERY_BOUND_S, Impact, impacts_of, incidents_of, unplanned
-from swarmproof.judge.outages.incidents import Incident
+from swarmproof.judge.outages.periods import Incident
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, no_events, run_events
 from swarmproof.judge.verdict import Check, Examined, plural
@@ -198,9 +198,10 @@ class Case:
 
     @cached_property
     def impacts(self) -> list[Impact]:
-        """The outages after each fault that took effect, as in outages.csv. Without a run they are in whole seconds."""
+        """The outages after each fault that took effect, as in outages.csv."""
         run, history = self.run, None
-        if run and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no request names
+        is_old = self.latency is not None and not self.latency.has_bursts
+        if run and is_old and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no names
             history = UserHistory.read(run)
         return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history, incidents=self.incidents)
 
@@ -211,7 +212,7 @@ class Case:
 
     @cached_property
     def incidents(self) -> list[Incident]:
-        return incidents_of(self.latency or LatencyStore(), self.facts)
+        return incidents_of(self.latency or LatencyStore(), self.facts, faults=self.faults)
 
     @cached_property
     def read_back(self) -> ReadBack:

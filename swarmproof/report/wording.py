@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from swarmproof.core.listing import name_some
 from swarmproof.judge.outages.detection import IN_FLIGHT_S
 from swarmproof.judge.outages.impact import IN_TURN
+from swarmproof.judge.outages.recovery import length_text
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.leadership import Leader
 from swarmproof.report.numbers import count, duration, times_of
@@ -127,16 +128,16 @@ def _what_clients_saw(fault: FaultRecord) -> list[str]:
     if fault.not_recovered:
         return [f"{name_some(fault.not_recovered, 1)} had not recovered when the load ended"]
     recovery_s = fault.figures.get("recovery_s")
-    outage_s = fault.figures.get("outage_s")
+    outage_s, at_least_s = fault.figures.get("outage_s"), fault.figures.get("outage_at_least_s")
     if recovery_s and outage_s and outage_s < recovery_s - IN_FLIGHT_S:
         return [
-            f"the longest outage lasted up to {outage_s:.2f} s",
+            f"the longest outage lasted {length_text(at_least_s, outage_s)}",
             f"all requests recovered within {recovery_s:.2f} s",
         ]
     if recovery_s is None or (recovery_s <= (fault.figures.get("first_ack_s") or -1) + _SAME_MOMENT_S):
         return []
     if recovery_s and fault.kind in IN_TURN:  # a duration, not a time since the fault began
-        return [f"the longest outage lasted up to {recovery_s:.2f} s"]
+        return [f"the longest outage lasted {length_text(at_least_s, recovery_s)}"]
     return [f"all requests recovered within {recovery_s:.2f} s" if recovery_s else "no outage for the clients"]
 
 

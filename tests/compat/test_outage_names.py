@@ -3,6 +3,7 @@
 from importlib import import_module
 
 import numpy as np
+import pytest
 
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.outages import costs
@@ -51,7 +52,7 @@ def test_timeline_exact_and_liveness() -> None:
     is_ok = (times < load.ns(5)) | (times >= load.ns(9))
     exact = import_module("swarmproof.outages.exact").Exact({"kv"}, times, times, is_ok, is_ok)
     assert exact.first_write_ns(load.faults[0]) == load.ns(9)
-    assert impacts_of(load.faults, case.latency, load.facts, exact)[0].outage_s == 4.0
+    assert impacts_of(load.faults, case.latency, load.facts, exact)[0].outage_s == pytest.approx(4, abs=0.05)
 
     assert import_module("swarmproof.judge.checks.write_liveness").check(case, 10) is None
     assert import_module("swarmproof.judge.checks.ledger_liveness").unrecovered_ledgers(case, [impact]) == []

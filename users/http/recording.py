@@ -8,7 +8,7 @@ from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
-from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.users.http.caches import CacheWatch
@@ -89,7 +89,8 @@ class HttpRecording(Recording):
                 self.breaker.failed(getattr(failure, "text", "") or type(failure).__name__)
         if failure is not None:
             self._note_failure(failure)
-        self._record(self.operation(name), *times, OK if failure is None else FAILED)
+        outcome = FAILED if failure is not None else OK if response.status_code else NO_RESPONSE
+        self._record(self.operation(name), *times, outcome)
         add_time(self._first_byte_metric(name), response.first_byte_ns)
         self._fire(
             request_type=self.request_type,

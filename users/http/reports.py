@@ -89,7 +89,8 @@ class RequestReport:
         if meta is None:
             self._sent = recording, name, times[2], failure is None
             first_byte_ns = response.first_byte_ns
-            if failure is None and first_byte_ns >= 0 and recording.count(name, *times, response.length, first_byte_ns):
+            is_plain = failure is None and first_byte_ns >= 0 and response.status_code
+            if is_plain and recording.count(name, *times, response.length, first_byte_ns):
                 return
             length, context, url = response.length, self._context(), response.asked_url
         else:

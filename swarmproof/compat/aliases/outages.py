@@ -1,14 +1,16 @@
 """The released classes and functions of `swarmproof.judge.outages` and the live page, on top of today's timeline."""
 
+import math
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, US_PER_S
-from swarmproof.judge.outages import costs, figures, impact, periods, request_timeline, symptoms
+from swarmproof.judge.outages import costs, detection, figures, impact, periods, request_timeline, symptoms
+from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.figures import (
     AROUND_S,
     BACK_FACTOR,
@@ -18,11 +20,12 @@ from swarmproof.judge.outages.figures import (
     MIN_FOR_P99,
     STEP_NS,
 )
-from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory
-from swarmproof.judge.outages.periods import GAP_NS, Period
-from swarmproof.judge.outages.request_timeline import HANGS_US, MIN_SHARE, STALL_FACTOR, STALLED_US, Counts, as_seconds
-from swarmproof.judge.outages.symptoms import BY_CHANCE, MIN_FAILURES, MIN_G, Trouble
+from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory, within
+from swarmproof.judge.outages.periods import BY_CHANCE, MIN_FAILURES, Period
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts, as_seconds
+from swarmproof.judge.outages.symptoms import MIN_G, MIN_SHARE
 from swarmproof.records.histories.operations import Operation
+from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 
@@ -32,22 +35,50 @@ from swarmproof.records.run.faults import FaultRecord
 AROUND_NS = AROUND_S * NS_PER_S
 BASELINE_NS = request_timeline.BASELINE_S * NS_PER_S
 DELAYED_NS = DELAYED_US * 1000
+HANGS_US = US_PER_S
 SILENCE_NS = GAP_NS
+STALLED_US = 250_000
 STEPS_IN_A_ROW = figures.CALM_NS // STEP_NS
+
+
+class Trouble(NamedTuple):
+    """Seconds `first` to `last`, inclusive, in which requests failed or hung."""
+
+    first: int
+    last: int
+    is_brief: bool = False
+    took_s: float = math.inf
 
 
 class Timeline(request_timeline.Timeline):
     """The timeline of one request name, whose first fault is in second `fault_s`."""
 
     def __init__(self, latency: LatencyStore, name: str, fault_s: int, end_s: float, unanswered: int = 0) -> None:
-        super().__init__(latency, name, end_s=end_s, usual_until=fault_s)
-        self._unanswered = unanswered
+        super().__init__(latency, name, end_s=end_s)
+        self._line = line = Availability(latency, [name], end_s, usual_until=fault_s)
+        self.name, self.good, self.usual = name, line.good, line.usual
+        self.rate = line.usual.ok / max(fault_s - line.good[0], 1) if line.good else 0.0
+
+    def counts(self, first: int, stop: int) -> Counts:
+        return self._line.counts(first, stop)
+
+    def median_s(self, first: int, stop: int) -> float:
+        return self._line.median_s(first, stop)
+
+    def success_after(self, at_s: int) -> int | None:
+        return next((second for second in self.good if second > at_s), None)
+
+    def is_failing(self, at_s: int) -> bool:
+        return self._line.at(at_s).share > symptoms.tolerated_share(self.usual)
 
     def waits(self, first: int, stop: int, injected_s: int, healed_s: int, patience_s: float) -> Iterator[Trouble]:
-        return symptoms.waits(self, first, stop, injected_s=injected_s, healed_s=healed_s, patience_s=patience_s)
+        window = detection.Window(first, stop, first, injected_s + 1, healed_s + 1, stop, patience_s)
+        for wait in detection.waits_after_fault(self._line, window):
+            seconds = max(int(wait.first_s), first), min(int(wait.last_s), stop - 1)
+            yield Trouble(*seconds, not symptoms.is_hang(self._line, wait), wait.took_s)
 
     def failures(self, first: int, stop: int) -> Iterator[Trouble]:
-        return symptoms.failures(self, first, stop)
+        return (Trouble(begin, end - 1) for begin, end in symptoms.failing_after_fault(self._line, first, stop))
 
 
 class Exact(UserHistory):
@@ -65,15 +96,27 @@ class Exact(UserHistory):
         return figures.writes_resumed_ns(self, begin_ns, end_ns)
 
     def successes_s(self, name: str, begin_s: float, end_s: float) -> list[float]:
-        return request_timeline.Timeline(LatencyStore(), name, history=self).exact_successes_s(begin_s, end_s)
+        times = self.acknowledged_writes if self.shows_by_writes(name) else self.successes
+        return [at_ns / NS_PER_S for at_ns in within(times, int(begin_s * NS_PER_S), int(end_s * NS_PER_S)).tolist()]
 
     def failing_s(self, name: str, begin_s: float, end_s: float, luck: float) -> list[Period]:
-        return periods.failure_series(
-            request_timeline.Timeline(LatencyStore(), name, history=self), begin_s, end_s, luck
-        )
+        failed = within(self.failures, int(begin_s * NS_PER_S), int(end_s * NS_PER_S)) / NS_PER_S
+        if not len(failed):
+            return [(begin_s, end_s)]
+        good = np.array([begin_s, *self.successes_s(name, begin_s, end_s), end_s])
+        following = np.searchsorted(good, failed).clip(1, len(good) - 1)
+        between = np.diff(following)
+        success_share = between.sum() / (between.sum() + len(failed))
+        breaks = np.flatnonzero((success_share**between < luck) & (np.diff(failed) >= STALLED_US / US_PER_S))
+        return [(float(good[part[0] - 1]), float(good[part[-1]])) for part in np.split(following, breaks + 1)]
 
     def end_of_trouble_ns(self, begin_ns: int, end_ns: int, *, failures: bool) -> int:
-        return periods.end_of_trouble_ns(self, begin_ns, end_ns, failures=failures)
+        moments = [begin_ns, *within(self.failures, begin_ns, end_ns)[-1:]] if failures else [begin_ns]
+        for column in (self.successes, self.acknowledged_writes):
+            times = within(column, begin_ns, end_ns)
+            gaps = np.diff(times, prepend=begin_ns)
+            moments += [*times[gaps >= min(gaps.max(initial=GAP_NS), STALLED_US * 1000)][-1:]]
+        return int(max(moments))
 
 
 class Moments:
@@ -135,13 +178,18 @@ def figures_of(
 
 def split(period: Period, line: Timeline, failures: Iterable[Trouble], exact: Exact | None) -> list[Period]:
     """Return the separate outages in a period."""
-    return periods.split(period, line if exact is None else line.with_history(exact), failures)
+    begin_s, end_s = period
+    troubles = periods.failures_within(line._line, ((trouble.first, trouble.last + 1) for trouble in failures))
+    troubles += [wait[:2] for wait in line._line.waits_in(*period)]
+    parts = periods.outages_around(line.name, line._line, troubles)
+    clipped = ((max(part.begin_s, begin_s), min(part.end_s, end_s)) for part in parts)
+    return [(begin, end) for begin, end in clipped if begin < end] or [period]
 
 
 def without_delays(waits: list[Trouble], line: Timeline, fault: FaultRecord, healed_s: float) -> list[Trouble]:
     """Drop the waits that a fault which only slows requests explains."""
-    first = fault.requested_ns // NS_PER_S + 1
-    return symptoms.beyond_delay(line, waits, first, healed_s) if impact.only_slows(fault) else waits
+    limit_s = STALL_FACTOR * line.median_s(fault.requested_ns // NS_PER_S + 1, int(healed_s))
+    return [wait for wait in waits if wait.last - wait.first - 1 > limit_s] if impact.only_slows(fault) else waits
 
 
 @dataclass(frozen=True, slots=True)

@@ -202,8 +202,9 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_PERIODS": "judge.outages.charts",
     },
     "judge.outages.impact": {
-        **_in("judge.outages.detection", "IN_FLIGHT_S LUCK MISSING_REQUESTS ON_START_REQUESTS RELAPSE_S"),
-        "STEADY_PER_S": "judge.outages.periods",
+        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS RELAPSE_S"),
+        "LUCK": "judge.outages.periods",
+        "STEADY_PER_S": "judge.outages.incidents",
     },
     "judge.outages.affected": {"PROTOCOLS": "compat.aliases.protocols"},
     "targets.base": {**_in("running.services", "start_all stop_all"), "Surroundings": ":Context"},

@@ -40,6 +40,8 @@ def check(case: Case) -> Check | None:
     of_others = accepted + rejected + unknown
     unanswered, waited = _waiting(case)
     latency = case.latency or LatencyStore()
+    if excused := latency.without_response.total():
+        waited += f"; the script marked {plural(excused, 'request')} without a response as successful"
     omitted, pushes = unverified_events(latency), latency.count_in(Role.PUSH, OK)
     # Each violation is of a reply that came, but for those that are of one that did not.
     came = checked + sum(count for kind, count in by_kind.items() if kind != MISSING)
@@ -49,6 +51,7 @@ def check(case: Case) -> Check | None:
         **({"pushes": pushes} if pushes else {}),
         "accepted_by_others": accepted,
         "unanswered": unanswered,
+        **({"successes_without_response": excused} if excused else {}),
         "violations": sum(broken.values()),
         "violations_by_kind": broken,
         "violations_by_operation": {
@@ -136,8 +139,11 @@ def _answered(case: Case) -> tuple[int, int, list[int]]:
         return from_history, 0, [0, 0, 0]
     known = latency.evidence
     names = [*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.SETUP)]
-    ended = {name: latency.outcomes(name) for name in names}
-    others = [(latency.responses(name), *ended[name][1:]) for name in ended if name in known.heard]
+    ended = {}
+    for name in names:
+        ok, *rest = latency.outcomes(name)
+        ended[name] = ok - latency.without_response[name], *rest
+    others = [(ended[name][OK] - latency.untimed(name), *ended[name][1:]) for name in ended if name in known.heard]
     own = [outcomes for name, outcomes in ended.items() if name not in known.heard | known.one_way]
     checked, failed = (sum(outcomes[which] for outcomes in own) for which in (0, 1))
     return max(checked, from_history), failed, [sum(outcomes[which] for outcomes in others) for which in range(3)]

@@ -1,17 +1,19 @@
 """Outages of the users' requests, and what each fault cost them. Each module builds on those before it.
 
+An outage needs a request that failed or was waiting. It lasted at least from the first such request to the last, and at
+most from the success before them to the success after them.
+
 history           the users' recorded operations, as one table
-request_timeline  the requests of one name over time: by seconds, and exact where there is a history
-symptoms          the seconds of a timeline in which requests failed or hung
-periods           their exact or rounded begin and end
+old_seconds       bursts of requests for runs that recorded only whole seconds
+request_timeline  the counts and response times of a request name by the second
+availability      when its requests succeeded, failed and waited
+symptoms          which failures and waits are unusual
+periods           the outages that these make, with their bounds
 reconnects        whether the script may have caused an outage by how it reconnected
-detection         the outages of a timeline after a disturbance, and whether it recovered
-blackouts         faults during which no request succeeded
-onsets            failures and hangs at any time, by stricter limits
-silence           seconds without any sample, and whether the script or the server was the cause
+detection         the outages of a timeline after faults, and whether it recovered
+silence           periods in which a busy name has no request at all
 stalls            streams that waited unusually long for data
-witnesses         whether trouble in several names together was an outage
-incidents         the outages that the requests alone show
+incidents         the outages and silences that the requests alone show
 impact            the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold
 figures           counts and response times around an outage
 charts            the series and outage bands of the live page and the report

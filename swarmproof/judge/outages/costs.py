@@ -19,9 +19,10 @@ from swarmproof.judge.outages.charts import PERIODS, periods_cell
 from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, writes_resumed_ns
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import Impact, Outage, impacts_of
-from swarmproof.judge.outages.periods import GAP_NS
+from swarmproof.judge.outages.incidents import ALL_NAMES
 from swarmproof.judge.outages.recovery import HISTORY, SECONDS, bound_of
 from swarmproof.judge.outages.request_timeline import Timeline, as_seconds
+from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.plain_text import write_csv
@@ -57,6 +58,8 @@ COLUMNS = (
     "not_recovered",
     "outage_s",
     PERIODS,
+    "outage_at_least_s",
+    "recovery_at_least_s",
 )
 SUMMED_UP = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s", "worst_client_gap_s")
 
@@ -84,6 +87,10 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
             "first_ack_s": None if is_unused else _first_ack_s(of_clients, history),
             "recovery_s": attributed.recovery_s,
         }
+        if figures["outage_s"] is not None or impact.unrecovered:
+            figures["outage_at_least_s"] = impact.outage_at_least_s
+        if figures["recovery_s"] is not None or attributed.unrecovered:
+            figures["recovery_at_least_s"] = attributed.recovery_at_least_s
         fault.figures = {name: value for name, value in fault.figures.items() if name not in figures}
         fault.figures |= {name: value for name, value in figures.items() if value is not None}
         fault.not_recovered = attributed.unrecovered
@@ -101,7 +108,11 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
 
 def _for_clients(impact: Impact, clients: Clients) -> Impact:
     """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
-    names = () if clients.misses(impact.fault) else set(clients.affected_by(impact.fault).operations or impact.outages)
+    names = (
+        ()
+        if clients.misses(impact.fault)
+        else {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
+    )
     return replace(impact, outages={name: outage for name, outage in impact.outages.items() if name in names})
 
 
@@ -204,7 +215,7 @@ class CostRows:
             **found,
             **phases,
             "recovery_s": fault.figures.get("recovery_s") if found else fault.figures.get("recovery_s") or None,
-            "outage_s": fault.figures.get("outage_s"),
+            **{name: fault.figures.get(name) for name in ("outage_s", "outage_at_least_s", "recovery_at_least_s")},
             "not_recovered": len(fault.not_recovered) if found or fault.not_recovered else None,
         }
 

@@ -1,20 +1,17 @@
-"""Finds the outages on a timeline, and decides whether its requests recovered.
-
-A `Window` says when trouble is expected and by when it must be over. `incidents` searches the whole run without one.
-"""
+"""Finds the outages of a timeline after faults, and decides whether its requests recovered in time."""
 
 import math
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final
 
-from swarmproof.core.intervals import joined
-from swarmproof.judge.outages import symptoms
-from swarmproof.judge.outages.periods import Period, period_of, split
-from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
-from swarmproof.judge.outages.request_timeline import Timeline
-from swarmproof.judge.outages.symptoms import Trouble
+from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait
+from swarmproof.judge.outages.periods import Incident, Period, failures_within, outages_around
+from swarmproof.judge.outages.reconnects import ScriptCause
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
+from swarmproof.judge.outages.symptoms import failing_after_fault, is_hang
+from swarmproof.records.measurements.bursts import Ending
 
 #: Requests must work again this long after a heal: twenty election timeouts.
 RECOVERY_BOUND_S: Final = 10.0
@@ -24,8 +21,6 @@ RELAPSE_S: Final = 3
 MISSING_REQUESTS: Final = 20
 #: A name with no more requests than this for each user may belong to `on_start`.
 ON_START_REQUESTS: Final = 3
-#: Successes after intermittent failures show a recovery when they are less likely than this to be luck.
-LUCK: Final = 0.01
 #: A success this soon after a fault may have been answered before it.
 IN_FLIGHT_S: Final = 0.25
 
@@ -41,20 +36,24 @@ class State(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """A part of a timeline to examine: the whole seconds from `first` to before `stop`, of the monotonic clock."""
+    """The time from one fault to the next: the whole seconds from `first` to before `stop`, of the monotonic clock."""
 
     first: int
     stop: int
-    #: When the disturbance began, when it was complete, and when it was over.
+    #: When the fault began, when it was complete, when it was over, and when the next one began.
     begin_s: float
     injected_s: float
     healed_s: float
+    next_s: float = math.inf
     #: Requests must work again this long after `healed_s`.
     bound_s: float = RECOVERY_BOUND_S
     #: Whether requests are slowed on purpose, so that a wait is compared with the response times in the window.
     is_slowed: bool = False
-    #: Whether nodes go down in turn, so that brief waits occur throughout and do not add up to one outage.
-    is_rolling: bool = False
+
+    @property
+    def deadline_s(self) -> float:
+        """When requests must work again."""
+        return self.healed_s + self.bound_s
 
 
 @dataclass(slots=True)
@@ -63,156 +62,123 @@ class Outage:
 
     state: State
     failed: int
-    #: From the first sign of each trouble until the name worked again.
+    #: The most that each of `incidents` can have lasted.
     periods: list[Period]
-    #: Whether the times come from a history. Otherwise they are rounded outwards to whole seconds.
+    #: Whether the run recorded exact times. Otherwise they are rounded outwards to whole seconds.
     is_exact: bool = False
-    #: Whether the last period was seen to end, in time or not.
+    #: False if it was failing or hanging when it was last tried, although it should have worked by then.
     has_ended: bool = True
-    #: The separate outages within `periods`, without the times between them in which requests succeeded.
+    #: The same as `periods`.
     downtime: list[Period] = field(default_factory=list)
-    #: Whether it succeeded between the disturbance and the deadline, whatever happened later.
+    #: Whether it succeeded between the fault and the deadline, whatever happened later.
     has_resumed: bool = False
-    #: Whether it had no more samples until the load ended, and what shows that the server was the cause.
+    #: Whether it was silent from the fault until the load ended, and what the users did meanwhile.
     has_ceased: bool = False
     reason: str = ""
     #: How the script may have prolonged it. The state is then never `FAILS`.
     script_cause: ScriptCause | None = None
+    incidents: list[Incident] = field(default_factory=list)
+    #: Until when the server held some of its requests while it answered others, as if one replica hung.
+    held_until_s: float = 0.0
+
+    def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
+        """Keep the parts of these outages that lie after the fault."""
+        self.incidents = [
+            replace(part, begin_s=max(part.begin_s, fault_s), first_s=max(part.first_s, fault_s))
+            for part in sorted(incidents, key=lambda part: part.end_s)
+            if part.end_s > fault_s
+        ]
+        self.periods = self.downtime = [(part.begin_s, part.end_s) for part in self.incidents]
 
     @property
     def longest_s(self) -> float:
-        """The length of the longest single outage; 0 without one."""
+        """The most that a single outage can have lasted; 0 without one."""
         return float(max((end - begin for begin, end in self.downtime), default=0))
 
     @property
+    def at_least_s(self) -> float:
+        """The least that the longest outage lasted."""
+        return max((part.at_least_s for part in self.incidents), default=0.0)
+
+    @property
     def end_s(self) -> float:
-        """When the last period ended; 0 without one."""
+        """By when the last outage had ended; 0 without one."""
         return self.periods[-1][1] if self.periods else 0.0
 
-
-def find_outages(
-    line: Timeline, windows: Sequence[Window] = (), users: float = math.inf, silences: Sequence[Trouble] = ()
-) -> dict[int, Outage]:
-    """Return the outages of a timeline by the index of their window. Windows before its first success are left out.
-
-    `windows` follow each other without overlap. Without any, everything after the timeline's usual seconds is one
-    window with no deadline. `users`, their number, tells a name that has ceased from one that only `on_start` sends.
-    `silences` are periods without samples that are known to be outages.
-    """
-    begin = line.usual_until
-    windows = windows or [Window(begin, int(line.end_s) + 1, begin, begin, line.end_s)]
-    found: dict[int, Outage] = {}
-    failures: list[Trouble] = []
-    for index, window in reversed(list(enumerate(windows))):
-        if not line.good or line.good[0] > window.begin_s:
-            break
-        in_window = list(symptoms.failures(line, window.first, window.stop))
-        outage = found[index] = _examine(line, window, in_window, silences)
-        deadline = min(window.stop, math.ceil(window.healed_s + window.bound_s))
-        outage.has_resumed = line.counts(int(window.injected_s) + 2, deadline).ok > 0
-        if later := found.get(index + 1):
-            _continue(outage, later, window)
-        elif line.history is None and line.usual.ok > ON_START_REQUESTS * users and _has_ceased(line, windows):
-            blocked_s = line.latency.evidence.longest_blocked_s
-            hangs = blocked_s >= RELAPSE_S and line.end_s > window.healed_s + window.bound_s
-            outage.state = State.FAILS if hangs or outage.state is State.FAILS else State.OPEN
-            outage.has_ended, outage.has_ceased = False, not outage.periods
-            outage.periods = joined([*outage.periods, (max(line.good[-1], window.begin_s), line.end_s)])
-        failures += in_window
-        ended = outage.periods if outage.has_ended else outage.periods[:-1]
-        outage.downtime = [part for period in ended for part in split(period, line, failures)]
-        outage.downtime += outage.periods[len(ended) :]  # occasional successes did not end this one
-    return found
+    @property
+    def last_s(self) -> float:
+        """When a request last failed or waited in an outage; 0 without one."""
+        return max((part.last_s for part in self.incidents), default=0.0)
 
 
-def _examine(line: Timeline, window: Window, failures: list[Trouble], silences: Sequence[Trouble]) -> Outage:
-    """Return the periods and the state of one window, without regard to later windows."""
-    first, stop, deadline_s = window.first, window.stop, window.healed_s + window.bound_s
-    failed, is_exact = line.counts(first, stop).failed, line.history is not None
-    injected_s, healed_s = int(window.injected_s), int(window.healed_s)
-    if line.history is None and line.name and not window.is_rolling:
-        # Users that were thinking meet the fault later. While they are refused, even a brief wait is due to it.
-        refused_s = Reconnects(line.latency, line.name, min(healed_s + 1, stop)).last_refusal_s(first)
-        injected_s = int(max(injected_s, refused_s))
-    waits = list(symptoms.waits(line, first, stop, injected_s=injected_s, healed_s=healed_s, patience_s=window.bound_s))
-    if window.is_slowed and not failures:
-        waits = symptoms.beyond_delay(line, waits, int(window.begin_s) + 1, min(window.healed_s, stop))
-    stalls = [one for one in waits if one.is_brief and window.is_rolling and has_ended(line, one, stop)]
-    quiet = [
-        Trouble(max(one.first, first), min(one.last, stop - 1))
-        for one in silences
-        if one.first < stop and one.last > first
+def find_outages(name: str, line: Availability, windows: Sequence[Window]) -> dict[int, Outage]:
+    """Return what happened to a timeline, by the index of each window that began after its first success."""
+    examined = {index: window for index, window in enumerate(windows) if line.successes.between(0, window.begin_s)}
+    troubles = [period for window in examined.values() for period in _troubles(line, window)]
+    incidents = list(outages_around(name, line, troubles, [window.begin_s for window in windows]))
+    return {index: _examine(line, window, incidents) for index, window in examined.items()}
+
+
+def _troubles(line: Availability, window: Window) -> Iterator[Period]:
+    if line.failures:
+        yield from failures_within(line, failing_after_fault(line, window.first, window.stop))
+    if not line.usual.failed:  # users that wait for a timeout send too little to make up a share of the requests
+        during = line.failures_in(window.first, min(window.healed_s, window.stop))
+        yield from (failures[:2] for failures in during if failures.is_timeout)
+    yield from (wait[:2] for wait in waits_after_fault(line, window))
+
+
+def waits_after_fault(line: Availability, window: Window) -> Iterator[Wait]:
+    """Yield the waits that are outages. The longer ago the fault, the more likely is a request merely slow."""
+    delay_s = 0.0
+    if window.is_slowed:
+        delay_s = HANGS_S + STALL_FACTOR * line.median_s(
+            int(window.begin_s) + 1, int(min(window.healed_s, window.stop))
+        )
+    worked_s = line.successes.after(window.injected_s + IN_FLIGHT_S)
+    for wait in line.waits_in(0, window.next_s):
+        is_delayed = wait.ending == Ending.SUCCEEDED and wait.last_s - wait.first_s < delay_s
+        if wait.last_s < window.begin_s - line.blur_s or is_delayed:
+            continue
+        is_first = wait.sent_s <= max(window.injected_s + HANGS_S, min(worked_s, window.healed_s))
+        is_soon = wait.sent_s <= window.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf
+        is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= window.bound_s
+        if is_first or (is_hang(line, wait) and (is_soon or is_endless) and wait.first_s < line.end_s - HANGS_S):
+            yield wait
+
+
+def _examine(line: Availability, window: Window, incidents: Sequence[Incident]) -> Outage:
+    successes, deadline_s, blur_s = line.successes, window.deadline_s, line.blur_s
+    worked_s = successes.after(window.begin_s + IN_FLIGHT_S + blur_s)
+    found = [
+        part
+        for part in incidents
+        if part.last_s + 2 * blur_s >= window.begin_s - IN_FLIGHT_S
+        and part.first_s - 2 * blur_s < max(window.next_s, window.begin_s + IN_FLIGHT_S)
+        # Trouble that came and went after a recovery in time has another cause.
+        and (part.series_s <= deadline_s or not part.has_ended or worked_s > part.first_s)
     ]
-    troubles = merged({*failures, *waits, *quiet}.difference(stalls))
-    # Trouble that came and went after a recovery in time has another cause.
-    troubles = [one for one in troubles if one.first <= deadline_s or _is_lasting(line, one, window)]
-    periods = [period_of(line, trouble, window.begin_s, stop) for trouble in troubles]
-    # A brief wait at the end of a trouble must not hide the failures before it.
-    periods += [period_of(line, one, window.begin_s, stop) for one in failures if one.first <= deadline_s]
-    if stalls:
-        spans = ((*period_of(line, one, window.begin_s, stop), one.took_s) for one in stalls)
-        length_s, until_s = max((min(until - begin, took_s), until) for begin, until, took_s in spans)
-        if all(end - begin < length_s for begin, end in periods):
-            periods.append((until_s - length_s, until_s))
-        if not troubles:
-            return Outage(State.WORKS, failed, periods, is_exact)
-    if not troubles:
-        state = State.WORKS if line.counts(math.ceil(window.begin_s + IN_FLIGHT_S), stop).ok else State.UNTRIED
-        if state is State.UNTRIED and line.counts(first + 1, stop).failed:  # too few to tell from its usual failures
-            return Outage(State.OPEN, failed, [(window.begin_s, min(stop, line.end_s))], has_ended=False)
-        return Outage(state, failed, [])
-    last = troubles[-1]
-    is_over = has_ended(line, last, stop)
-    if is_over:
-        state = State.FAILS if last.last >= deadline_s and not last.is_brief else State.WORKS
-    else:
-        never_worked = not line.counts(healed_s + 1, stop).ok
-        is_lasting = never_worked or last.first <= deadline_s or last.last - last.first >= RELAPSE_S
-        state = State.FAILS if last.last >= deadline_s and is_lasting else State.OPEN
-    return Outage(state, failed, joined(periods), is_exact, is_over)
-
-
-def _is_lasting(line: Timeline, trouble: Trouble, window: Window) -> bool:
-    """Whether the window has no recovery before this trouble, or none after it."""
-    return not line.counts(window.first + 1, trouble.first).ok or not has_ended(line, trouble, window.stop)
-
-
-def has_ended(line: Timeline, trouble: Trouble, stop: int) -> bool:
-    """Whether the successes between a trouble and second `stop` are too many to be luck."""
-    in_last = line.at(trouble.last)
-    successes = line.counts(trouble.last + 1, stop).ok + (0 if in_last.failed else in_last.ok)
-    during = line.counts(trouble.first + 1, trouble.last)
-    return successes > 0 and (not during.failed or (1 - during.share) ** successes < LUCK)
-
-
-def _continue(outage: Outage, later: Outage, window: Window) -> None:
-    """Complete an outage that was undecided at the end of its window from the `later` one in the next window."""
-    if (outage.has_ended and outage.state is not State.UNTRIED) or later.state is State.UNTRIED:
-        return
-    if window.first == window.stop:  # two disturbances in one second cannot be told apart
-        outage.periods, outage.is_exact = list(later.periods), later.is_exact
-    elif later.periods and later.periods[0][0] <= window.stop + 1 and outage.end_s >= window.stop:
-        outage.periods[-1] = (outage.periods[-1][0], later.periods[0][1])
-    outage.has_ended = later.has_ended
-    if outage.state is not State.FAILS:
-        outage.state = State.WORKS if later.has_ended else State.OPEN
-
-
-def _has_ceased(line: Timeline, windows: Sequence[Window]) -> bool:
-    """Whether a busy name fell silent as a window began, or as users got blocked in a client that reports nothing."""
-    last, end_s, blocked_s = line.good[-1], line.end_s, line.latency.evidence.longest_blocked_s
-    with_a_window = any(window.first - 1 <= last <= window.first + 1 for window in windows)
-    with_users = blocked_s >= RELAPSE_S and last >= max(windows[0].first, end_s - blocked_s - RELAPSE_S)
-    is_missing = end_s - last > RELAPSE_S and line.rate * (end_s - last - 1) >= MISSING_REQUESTS
-    return (with_a_window or with_users) and is_missing
-
-
-def merged(troubles: Iterable[Trouble]) -> list[Trouble]:
-    """Join troubles that overlap or follow each other directly."""
-    merged: list[Trouble] = []
-    for trouble in sorted(troubles):
-        if not merged or trouble.first > merged[-1].last + 1:
-            merged.append(trouble)
-        elif (trouble.last, not trouble.is_brief) > (merged[-1].last, not merged[-1].is_brief):
-            merged[-1] = trouble._replace(first=merged[-1].first)
-    return merged
+    outage = Outage(State.WORKS, line.counts(window.first, window.stop).failed, [], is_exact=not blur_s)
+    outage.has_resumed = successes.between(window.injected_s + HANGS_S + blur_s, min(window.next_s, deadline_s)) > 0
+    outage.set_incidents(found, window.begin_s)
+    if found:
+        last = found[-1]
+        is_late = min(last.last_s, window.next_s, line.end_s) >= deadline_s
+        is_brief_relapse = worked_s < last.series_s > deadline_s and last.last_s - last.series_s < RELAPSE_S
+        outage.has_ended = last.has_ended
+        for wait in () if window.is_slowed else line.waits_in(window.first, min(window.healed_s, window.next_s)):
+            if wait.ending == Ending.SUCCEEDED and wait.ended_s - wait.last_s > max(
+                HANGS_S + 2 * blur_s, wait.took_s / 2
+            ):
+                outage.held_until_s = max(outage.held_until_s, wait.ended_s)
+        if is_late and not is_brief_relapse:
+            outage.state = State.FAILS
+        elif not last.has_ended:
+            outage.state = State.OPEN
+    elif worked_s == math.inf:
+        # Its failures may be too few to tell from its usual ones.
+        outage.has_ended = not line.failures_in(window.begin_s, math.inf)
+        outage.state = State.UNTRIED if outage.has_ended else State.OPEN
+        if not outage.has_ended:
+            outage.set_incidents(list(outages_around("", line, [(line.end_s, line.end_s)])), window.begin_s)
+    return outage

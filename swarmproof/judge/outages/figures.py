@@ -13,8 +13,8 @@ import numpy as np
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.history import NEVER, Bools, Rows, UserHistory
-from swarmproof.judge.outages.periods import GAP_NS
 from swarmproof.judge.outages.request_timeline import BASELINE_S, Timeline, as_seconds
+from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import Period, TimesDuring, times_during
 from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
 

@@ -8,9 +8,10 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.records.histories.events import read_event_fields
-from swarmproof.records.histories.history import is_write
+from swarmproof.records.histories.history import consumes, is_write
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL, INFO, OK, OURS, Operation, read_operations
 from swarmproof.records.run_directory import RunDirectory
@@ -87,9 +88,27 @@ class UserHistory:
     @cached_property
     def completed(self) -> tuple[Ints, Ints, Bools]:
         """The end, duration and success of every operation that ended, sorted by its end."""
-        rows = self.rows[self.rows["end"] != NEVER]
-        rows = rows[np.argsort(rows["end"], kind="stable")]
+        rows = self.rows[self._by_end]
         return rows["end"].copy(), rows["end"] - rows["call"], rows["ok"].copy()
+
+    def shows_by_writes(self, name: str) -> bool:
+        """Whether only writes show that this request name works. The history itself has no names."""
+        workload, _, what = name.partition(" ")
+        return what not in ("get", "read") and not consumes(workload, what) and len(self.acknowledged_writes) > 0
+
+    def ended_in(self, name: str, second: int, *, is_ok: bool) -> tuple[Ints, Ints]:
+        """Return the durations and ends of the successes or failures of one second that can be those of a name."""
+        first, stop = np.searchsorted(self.completed[0], (second * NS_PER_S, (second + 1) * NS_PER_S))
+        rows = self.rows[self._by_end[first:stop]]
+        rows = rows[rows["ok"] == is_ok]
+        if is_ok and self.shows_by_writes(name) and rows["writes"].any():
+            rows = rows[rows["writes"]]
+        return rows["end"] - rows["call"], rows["end"]
+
+    @cached_property
+    def _by_end(self) -> Ints:
+        ended = np.flatnonzero(self.rows["end"] != NEVER)
+        return ended[np.argsort(self.rows["end"][ended], kind="stable")]
 
     def _sorted(self, column: str, chosen: Bools) -> Ints:
         return np.sort(self.rows[column][chosen & ~self.rows["rejected_cas"]])

@@ -11,17 +11,30 @@ from typing import Any, Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.outages import blackouts as blackouts_module
 from swarmproof.judge.outages.affected import Clients
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, RELAPSE_S, Outage, State, Window, find_outages
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
+from swarmproof.judge.outages.detection import (
+    IN_FLIGHT_S,
+    RECOVERY_BOUND_S,
+    RELAPSE_S,
+    Outage,
+    State,
+    Window,
+    find_outages,
+)
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.incidents import ALL_NAMES, RARE_NAMES, SILENT, Incident, find_incidents, request_names
-from swarmproof.judge.outages.periods import Period
+from swarmproof.judge.outages.incidents import (
+    ALL_NAMES,
+    answered_names,
+    find_incidents,
+    is_witness,
+    request_names,
+    subjects_of,
+)
+from swarmproof.judge.outages.periods import FAILED, HUNG, LATE_S, STALLED, Incident, Period, narrowed, outages_around
 from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
-from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.stalls import Proof, StreamStall, find_stalls
-from swarmproof.judge.outages.symptoms import Trouble
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo
@@ -51,10 +64,12 @@ class Impact:
     stop: int
     healed_s: float
     outages: dict[str, Outage] = field(default_factory=dict)
-    #: Whether no request succeeded while the fault was in effect.
+    #: Whether no request succeeded while the fault was in effect, or a busy name fell silent then.
     _is_blackout: bool = False
     #: When this and earlier faults restarted a server that the users had connected to, at the earliest.
     restarts_s: tuple[float, ...] = ()
+    #: When requests succeeded again after that blackout.
+    resumed_s: float = 0.0
 
     def script_cause(self, latency: LatencyStore, name: str, bound_s: float) -> ScriptCause | None:
         """Return how the script may have prolonged an outage of this name; None if it cannot have."""
@@ -90,7 +105,7 @@ class Impact:
 
     @property
     def outage_s(self) -> float | None:
-        """The longest single outage of any name; 0 without one, None if that or its end was not seen."""
+        """The most that an outage of any name lasted; 0 without one, None if that or its end was not seen."""
         if self.unrecovered or not self.is_observed or self.is_untested:
             return None
         return round(max(outage.longest_s for outage in self.outages.values()), 4)
@@ -103,16 +118,29 @@ class Impact:
 
     @property
     def recovery_s(self) -> float | None:
-        """The time from the fault until every name worked again; 0 without an outage, None if that was not seen."""
+        """The most time from the fault until every name worked again; 0 without an outage, None if it is unknown."""
         if self.unrecovered or not self.is_observed or self.is_untested:
             return None
         if self.fault.kind in IN_TURN:
             return self.outage_s
-        return round(max(0.0, *(outage.end_s - self.begin_s for outage in self.outages.values())), 4)
+        ends_s = (max(outage.end_s, outage.held_until_s) for outage in self.outages.values())
+        return round(max(self.begin_s, self.resumed_s, *ends_s) - self.begin_s, 4)
+
+    @property
+    def outage_at_least_s(self) -> float:
+        """The least that the longest outage lasted."""
+        return round(max((outage.at_least_s for outage in self.outages.values()), default=0.0), 4)
+
+    @property
+    def recovery_at_least_s(self) -> float:
+        """The time from the fault until a request last failed or waited."""
+        if self.fault.kind in IN_TURN:
+            return self.outage_at_least_s
+        return round(max([0.0, *(outage.last_s - self.begin_s for outage in self.outages.values())]), 4)
 
     @property
     def is_exact(self) -> bool:
-        """Whether all outages were timed by a history. Otherwise their ends are rounded up to a whole second."""
+        """Whether the run recorded exact times. Otherwise they are rounded outwards to whole seconds."""
         return all(outage.is_exact for outage in self.outages.values() if outage.periods)
 
 
@@ -128,8 +156,9 @@ def impacts_of(
 ) -> list[Impact]:
     """Return the impact of each fault that took effect, in the order of time.
 
-    `facts` is run.json, and `exact` the users' history. While the load is running, `end_s` says until when the
-    latencies are complete, and `pause` is called after each request name. `incidents` saves finding them again.
+    `facts` is run.json, and `exact` the users' history, which only runs of earlier releases need. While the load is
+    running, `end_s` says until when the latencies are complete, and `pause` is called before each request name.
+    `incidents` saves finding them again.
     """
     span = latency.span()
     end_s = span.end_s if end_s is None else end_s
@@ -143,41 +172,104 @@ def impacts_of(
         impacts.append(Impact(fault, first, int(end_s) + 1, healed_s))
     if not impacts:
         return []
-    info = RunInfo.from_json(facts)
-    bound_s = _bound_s(info)
+    bound_s = _bound_s(RunInfo.from_json(facts))
     if incidents is None:
-        incidents = incidents_of(latency, facts, end_s, pause)
-    silences = [one for one in incidents if _is_silent_outage(one, impacts)]
-    users = math.inf if info.load.users is None else info.load.users
-    windows = [_window_of(impact, bound_s) for impact in impacts]
-    disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
-    names = request_names(latency)
-    has_history = exact is not None and any(map(exact.covers, names))
-    blackouts = _down_periods(impacts, end_s)
+        incidents = incidents_of(latency, facts, end_s, pause, [impact.fault for impact in impacts])
+    following_s = [*(impact.begin_s for impact in impacts[1:]), math.inf]
+    windows = [_window_of(impact, next_s, bound_s) for impact, next_s in zip(impacts, following_s, strict=True)]
+
+    def timeline(names: Sequence[str]) -> Availability:
+        history = exact if exact is not None and names and all(map(exact.covers, names)) else None
+        return Availability(latency, names, end_s, usual_until=impacts[0].first, history=history, pause=pause)
+
+    names, subjects = request_names(latency), subjects_of(latency)
     for name in tracked("analysing outages", names):
-        history = exact if exact is not None and exact.covers(name) else None
-        line = Timeline(latency, name, history=history, end_s=end_s, usual_until=impacts[0].first)
-        own = [one for one in silences if one.name == name]
-        ended = [Trouble(int(one.begin_s), math.ceil(one.end_s) - 1) for one in own if one.has_ended]
-        for index, outage in find_outages(line, windows, users, ended).items():
+        for index, outage in find_outages(name, timeline(subjects.get(name, [name])), windows).items():
             impacts[index].outages[name] = outage
-        for silence in own:
-            if not silence.has_ended:
-                _add_final_silence(silence, impacts, bound_s)
+    # A page that has only failed, even before the faults, shows nothing about them.
+    together = [
+        name
+        for name in answered_names(latency) or names
+        if latency.outcomes(name)[OK] or not any(latency.outcomes(name, None, impacts[0].first))
+    ]
+    dials = [name for name in latency.rows_in(Role.CONNECT) if together and name not in together]
+    whole, pushes = timeline([*together, *dials]), latency.rows_in(Role.PUSH)
+    for impact, window in zip(impacts, windows, strict=True):
+        during = [incident for incident in incidents if _begins_in(incident, window)]
+        blackout = _blackout(impact, window, whole)
+        # Nobody has to ask for a push, so the time without one is the server's.
+        asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
+        if 0 < impact.resumed_s < end_s and all(outage.state is not State.WORKS for outage in asked.values()):
+            asked[ALL_NAMES] = impact.outages[ALL_NAMES] = Outage(
+                State.WORKS, 0, []
+            )  # the users went on to other names
+        _excuse_untried(asked, window, blackout, whole)
+        _share_bounds(impact, [outage for outage in asked.values() if outage.has_ended], blackout, during)
+        for silence in (incident for incident in during if incident.is_doubtful):
+            _add_silence(silence, impact, impacts[-1])
+    disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
+    for name in names:
         for stall in find_stalls(latency.evidence.streams, name, disturbed):
             _add_stall(name, stall, impacts, bound_s)
-        if history is not None or not has_history:
-            blackouts = [(one, down) for one, down in blackouts if not blackouts_module.may_have_succeeded(line, down)]
-            for impact, down in blackouts:
-                if name in impact.outages:
-                    blackouts_module.extend(impact.outages[name], line, down, (impact.begin_s, impact.healed_s))
-        pause()
-    for impact, _ in blackouts:
-        impact._is_blackout = True
-    for impact in impacts:
-        _excuse_untried(impact, end_s, latency.rows_in(Role.PUSH))
+    for outage in (outage for impact in impacts for outage in impact.outages.values()):
+        outage.is_exact |= latency.has_bursts
     _add_script_causes(impacts, latency, Clients(facts, ()), bound_s)
     return impacts
+
+
+def _begins_in(incident: Incident, window: Window) -> bool:
+    """Whether it began under a fault, and is neither the fault's purpose nor an outage past its deadline."""
+    if not window.first <= incident.first_s <= min(window.healed_s + 2 * incident.is_doubtful, window.next_s):
+        return False
+    is_in_time = incident.has_ended and incident.last_s < window.deadline_s
+    return incident.is_doubtful and not is_in_time if window.is_slowed else incident.is_doubtful or is_in_time
+
+
+def _blackout(impact: Impact, window: Window, whole: Availability) -> list[Incident]:
+    """Note whether no request of any name succeeded while the fault was in effect, and return that outage."""
+    fault = impact.fault
+    if fault.healed_ns is None or window.is_slowed or fault.kind in IN_TURN or not impact.outages:
+        return []
+    begin_s = max(window.injected_s, (fault.effect_ns or 0) / NS_PER_S) + GAP_S + whole.blur_s
+    # A server answers before its heal is recorded, and a restarted one before it is seen to be ready.
+    restarted_s = window.injected_s + (fault.figures.get("away_s") or 0)
+    healed_s = min(fault.healed_ns / NS_PER_S - GAP_S, window.next_s, whole.end_s)
+    end_s = (min(restarted_s, healed_s) if restarted_s > begin_s else healed_s) - whole.blur_s
+    if not begin_s + whole.blur_s < end_s <= (resumed_s := whole.successes.after(begin_s)):
+        return []
+    outages = outages_around(ALL_NAMES, whole, [(begin_s, begin_s)], [window.begin_s, window.next_s])
+    found = [outage for outage in outages if outage.last_s >= window.first and outage.first_s < window.healed_s]
+    impact._is_blackout = True
+    impact.resumed_s = found[-1].end_s if found and found[-1].has_ended else resumed_s + whole.blur_s
+    return [outage for outage in found if outage.has_ended]
+
+
+def _share_bounds(impact: Impact, outages: list[Outage], blackout: list[Incident], during: list[Incident]) -> None:
+    """Narrow the outage of each name by those of the others, and add those that only several names together show."""
+    parts = [part for outage in outages for part in outage.incidents]
+    remaining = iter(narrowed(parts, [*blackout, *filter(is_witness, during)]))
+    for outage in outages:
+        outage.set_incidents([next(remaining) for _ in outage.incidents], impact.begin_s)
+    proven = (incident for incident in during if incident.symptom in (FAILED, HUNG) and not incident.is_suspicion)
+    for incident in (*blackout, *proven):
+        if not _is_listed(incident, impact, IN_FLIGHT_S if incident in blackout else HANGS_S):
+            outage = impact.outages.setdefault(incident.name, Outage(State.WORKS, 0, []))
+            outage.set_incidents(outage.incidents or [incident], impact.begin_s)
+
+
+def _is_listed(incident: Incident, impact: Impact, spare_s: float = HANGS_S) -> bool:
+    """Whether it lies within the outages that a fault is known to have caused."""
+    periods = ((impact.begin_s + begin, impact.begin_s + end) for begin, end in impact.downtime)
+    return any(incident.lies_within(*period, spare_s) for period in periods)
+
+
+def _add_silence(silence: Incident, impact: Impact, last: Impact) -> None:
+    """A name that fell silent under a fault shows no recovery until it is heard again."""
+    if silence.has_ended:
+        if not _is_listed(silence, impact, RELAPSE_S):
+            impact._is_blackout, impact.resumed_s = True, max(impact.resumed_s, silence.end_s)
+    elif (outage := last.outages.get(silence.name)) and outage.state is not State.FAILS:
+        outage.state, outage.has_ended, outage.has_ceased, outage.reason = State.OPEN, False, True, silence.meanwhile
 
 
 def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients: Clients, bound_s: float) -> None:
@@ -190,21 +282,11 @@ def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients
         impact.restarts_s = restarts_s
         for name, outage in impact.outages.items():
             # One that ended with the fault, give or take the clients' backoff, was not prolonged.
-            if not outage.has_ended or outage.end_s > impact.healed_s + RELAPSE_S:
+            if not outage.has_ended or outage.last_s > impact.healed_s + RELAPSE_S:
                 cause = impact.script_cause(latency, name, bound_s)
-                if cause and (not outage.has_ended or outage.end_s > cause.since_s + RELAPSE_S):
+                if cause and (not outage.has_ended or outage.last_s > cause.since_s + RELAPSE_S):
                     outage.script_cause = cause
                     outage.state = State.OPEN if outage.state is State.FAILS else outage.state
-
-
-def _down_periods(impacts: Sequence[Impact], end_s: float) -> list[tuple[Impact, Period]]:
-    """Return the faults that can stop all requests, each with its time in effect before the next fault."""
-    limits = [*(impact.begin_s for impact in impacts[1:]), end_s]
-    return [
-        (impact, down)
-        for impact, limit_s in zip(impacts, limits, strict=True)
-        if not only_slows(impact.fault) and (down := blackouts_module.down_period(impact.fault, limit_s))
-    ]
 
 
 def incidents_of(
@@ -212,42 +294,44 @@ def incidents_of(
     facts: Mapping[str, Any],
     end_s: float | None = None,
     pause: Callable[[], None] = lambda: None,
+    faults: Iterable[FaultRecord] = (),
 ) -> list[Incident]:
-    """Return what the requests show without any fault. The arguments are those of `impacts_of`."""
+    """Return what the requests show by themselves. The arguments are those of `impacts_of`."""
     info = RunInfo.from_json(facts)
-    return find_incidents(latency, info.load, _bound_s(info), latency.span().end_s if end_s is None else end_s, pause)
+    end_s = latency.span().end_s if end_s is None else end_s
+    faults_s = [fault.requested_ns / NS_PER_S for fault in faults if fault.took_effect]
+    return find_incidents(latency, info.load, _bound_s(info), end_s, pause, faults_s=faults_s)
 
 
 def unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
-    """Return the outages and remarkable silences among `beside_faults`."""
+    """Return the outages and silences among `beside_faults`."""
     return [one for one in beside_faults(incidents, impacts, facts) if not one.is_suspicion]
 
 
 def beside_faults(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
-    """Return the incidents that are no part of a fault's impact, without unremarkable silences and cold starts."""
+    """Return the incidents that are no part of a fault's impact, without cold starts."""
     info = RunInfo.from_json(facts)
     bound_s, warm_s = _bound_s(info), (info.load.warm_up_end_ns or 0) / NS_PER_S
 
     def is_covered(incident: Incident, impact: Impact) -> bool:
-        if incident.begin_s < impact.first - 1 or incident.begin_s >= impact.stop:
+        if not impact.begin_s - HANGS_S <= incident.first_s < impact.stop + 1:
             return False
-        is_slowed = only_slows(impact.fault) and incident.end_s <= impact.healed_s + bound_s
-        if incident.name in (RARE_NAMES, ALL_NAMES) or (incident.is_suspicion and incident.has_ended):
-            periods = joined(period for outage in impact.outages.values() for period in outage.periods)
-            return is_slowed or any(incident.lies_within(*period) for period in periods)
-        if (outage := impact.outages.get(incident.name)) is None:
-            return False
+        if only_slows(impact.fault) and incident.has_ended and incident.last_s <= impact.healed_s + bound_s:
+            return True
+        outage = impact.outages.get(incident.name)
+        if outage is None or (incident.is_doubtful and incident.has_ended):
+            return _is_listed(incident, impact, RELAPSE_S if incident.is_doubtful else HANGS_S)
         if not incident.has_ended:
-            return not outage.has_ended or outage.state is State.FAILS
-        is_listed = any(begin < incident.end_s and incident.begin_s < end for begin, end in outage.periods)
-        return is_listed or is_slowed
+            is_untried = outage.state is State.UNTRIED and incident.last_s <= outage.last_s + HANGS_S
+            return not outage.has_ended or outage.state is State.FAILS or is_untried
+        overlaps = any(begin <= incident.last_s + HANGS_S and incident.first_s <= end for begin, end in outage.periods)
+        return overlaps or _is_listed(incident, impact)
 
     return [
-        one
-        for one in incidents
-        if (one.is_remarkable or not one.is_doubtful)
-        and not (one.end_s <= warm_s + 1 and _may_be_warming_up(one))
-        and not any(is_covered(one, impact) for impact in impacts)
+        incident
+        for incident in incidents
+        if not (incident.last_s <= warm_s + 1 and _may_be_warming_up(incident))
+        and not any(is_covered(incident, impact) for impact in impacts)
     ]
 
 
@@ -260,30 +344,6 @@ def _bound_s(info: RunInfo) -> float:
     return RECOVERY_BOUND_S if info.evidence.recovery_within_s is None else info.evidence.recovery_within_s
 
 
-def _is_silent_outage(incident: Incident, impacts: Sequence[Impact]) -> bool:
-    """Whether it is a silence that began under a fault: with its injection, or later and with other evidence."""
-    if incident.symptom != SILENT:
-        return False
-    return any(
-        impact.first - 1 <= incident.begin_s <= (impact.injected_s if incident.is_doubtful else impact.healed_s) + 1
-        and (incident.is_remarkable or not incident.is_doubtful or incident.is_total)
-        and not (incident.is_doubtful and only_slows(impact.fault))
-        for impact in impacts
-    )
-
-
-def _add_final_silence(silence: Incident, impacts: Sequence[Impact], bound_s: float) -> None:
-    """Mark a name that fell silent for good under a fault as not recovered."""
-    impact = impacts[-1]
-    if (outage := impact.outages.get(silence.name)) is None:
-        return
-    is_proven = (silence.is_total or not silence.is_doubtful) and silence.end_s > impact.healed_s + bound_s
-    outage.state = State.FAILS if is_proven or outage.state is State.FAILS else State.OPEN
-    outage.has_ended, outage.has_ceased, outage.reason = False, True, silence.reason
-    period = max(silence.begin_s, impact.begin_s), silence.end_s
-    outage.periods, outage.downtime = joined([*outage.periods, period]), joined([*outage.downtime, period])
-
-
 def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s: float) -> None:
     """Add a stall to the outage of the first fault that it overlaps, up to that fault's deadline."""
     for impact in impacts:
@@ -293,8 +353,9 @@ def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s
         if stall.proof is Proof.SUSPECT or (stall.has_ended and only_slows(impact.fault)):
             return
         outage = impact.outages.setdefault(name, Outage(State.WORKS, 0, []))
-        period = max(stall.begin_s, impact.begin_s), stall.end_s
-        outage.periods, outage.downtime = joined([*outage.periods, period]), joined([*outage.downtime, period])
+        period = stall.begin_s, stall.end_s
+        incident = Incident(name, STALLED, *period, *period, stall.has_ended)
+        outage.set_incidents([*outage.incidents, incident], impact.begin_s)
         outage.has_ended &= stall.has_ended
         if stall.end_s > deadline_s and stall.proof is Proof.UNUSUAL:
             outage.state = State.FAILS
@@ -305,9 +366,9 @@ def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s
         return
 
 
-def _window_of(impact: Impact, bound_s: float) -> Window:
+def _window_of(impact: Impact, next_s: float, bound_s: float) -> Window:
     times = impact.first, impact.stop, impact.begin_s, impact.injected_s, impact.healed_s
-    return Window(*times, bound_s, is_slowed=only_slows(impact.fault), is_rolling=impact.fault.kind in IN_TURN)
+    return Window(*times, next_s, bound_s, is_slowed=only_slows(impact.fault))
 
 
 def only_slows(fault: FaultRecord) -> bool:
@@ -318,16 +379,16 @@ def only_slows(fault: FaultRecord) -> bool:
     return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
 
 
-def _excuse_untried(impact: Impact, end_s: float, pushes: Sequence[str]) -> None:
+def _excuse_untried(outages: dict[str, Outage], window: Window, blackout: list[Incident], whole: Availability) -> None:
     """Mark a name as untried if it failed only while that was to be expected, and was not sent again."""
-    working = [
-        outage.end_s for name, outage in impact.outages.items() if outage.state is State.WORKS and name not in pushes
-    ]
-    if not working:
+    if not (expected_s := [outage.last_s for outage in outages.values() if outage.state is State.WORKS]):
         return
-    expected_s = math.ceil(max(*working, impact.healed_s if impact.healed_s < end_s else 0.0))
-    for name, outage in impact.outages.items():
-        if name in pushes:  # nobody has to ask for one, so the silence after its failure is the server's
-            continue
-        if outage.state is State.OPEN and outage.periods and outage.end_s <= min(expected_s, end_s - 1):
+    if window.healed_s < whole.end_s:
+        expected_s.append(window.healed_s)
+    if window.deadline_s <= whole.end_s:  # otherwise a load that went on might have asked again
+        expected_s += [outage.last_s for outage in blackout]
+    limit_s = min(max(expected_s) + IN_FLIGHT_S, whole.end_s - LATE_S)
+    for name, outage in outages.items():
+        is_expected = outage.state is State.OPEN and outage.last_s <= limit_s
+        if is_expected and not whole.latency.outcomes(name, window.first)[CANCELLED]:
             outage.state, outage.has_ended = State.UNTRIED, True

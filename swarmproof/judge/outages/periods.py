@@ -1,121 +1,170 @@
-"""Turns the failing and hanging seconds of a timeline into periods with a begin and an end.
+"""Turns unusual failures and waits into outages, each with the least and the most that it can have lasted."""
 
-With a history these are exact. Otherwise they are rounded outwards to whole seconds, so that none is too short.
-"""
-
+import heapq
 import math
-from collections.abc import Iterable, Iterator
-from itertools import pairwise
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
-import numpy as np
-
 from swarmproof.core.intervals import joined
-from swarmproof.core.units import NS_PER_S, US_PER_S
-from swarmproof.judge.outages.history import UserHistory, within
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, STALLED_US, Timeline
-from swarmproof.judge.outages.symptoms import BY_CHANCE, Trouble
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Failures, Wait
 
 #: Begin and end, in seconds of the monotonic clock.
 Period = tuple[float, float]
+_Signs = list[Failures | Wait]
 
-#: No success for this long is a gap. Replies that were sent before a fault arrive within the same time.
-GAP_NS: Final = NS_PER_S // 10
-#: From this rate on, a second without a success is part of the outage before it.
-STEADY_PER_S: Final = 5
+FAILED: Final = "failed"
+HUNG: Final = "hung"
+SILENT: Final = "silent"
+STALLED: Final = "stalled"
+#: A stream got no data until the end, and nothing shows how often it should.
+IDLE: Final = "idle"
 
-
-def period_of(line: Timeline, trouble: Trouble, earliest_s: float, stop: int) -> Period:
-    """Return the period from the begin of a trouble until requests worked again, in a window up to `stop`."""
-    last = trouble.last
-    if line.rate >= STEADY_PER_S:  # clients that back off send nothing that could fail
-        last = line.success_after(last - 1) or last
-    begin_s = max(trouble.first, earliest_s)
-    until_s = min(last + 1, stop, line.end_s)
-    if last == int(line.end_s) < stop and line.at(last).ok:  # the success may have come as the users were stopping
-        until_s = max([last, *(at_s for at_s, second in line.seconds.items() if second.ok)]) + 1
-    if line.history is not None and line.at(last).ok:
-        period_ns = int(begin_s * NS_PER_S), int(until_s * NS_PER_S)
-        moment_ns = end_of_trouble_ns(line.history, *period_ns, failures=not trouble.is_brief)
-        moment_s = moment_ns / NS_PER_S
-        if line.rate >= STEADY_PER_S and not len(within(line.history.successes, moment_ns, period_ns[1])):
-            # The successes of its last second came before it, so it lasts until the next one.
-            later = within(line.history.successes, moment_ns, stop * NS_PER_S)
-            moment_s = int(later[0]) / NS_PER_S if len(later) else max(moment_s, min(stop, line.end_s))
-        until_s = moment_s if trouble.is_brief else max(moment_s, min(last, until_s))
-    return begin_s, max(begin_s, until_s)
+#: Successes after intermittent failures show a recovery when they are less likely than this to be luck.
+LUCK: Final = 0.01
+#: Failures that no fault announced must be at least so many, and less likely than this to be an accident.
+MIN_FAILURES: Final = 3
+BY_CHANCE: Final = 1e-4
+#: A response that comes later than this after the load, as under --stop-timeout, is no recovery.
+LATE_S: Final = 2.0
+#: Each outage is compared with so many of the longest of other names.
+_MAX_WITNESSES: Final = 200
 
 
-def end_of_trouble_ns(history: UserHistory, begin_ns: int, end_ns: int, *, failures: bool) -> int:
-    """Return the last moment in this period at which a gap ended or, with `failures`, a failing operation was sent."""
-    moments = [begin_ns, *within(history.failures, begin_ns, end_ns)[-1:]] if failures else [begin_ns]
-    for column in (history.successes, history.acknowledged_writes):
-        times = within(column, begin_ns, end_ns)
-        gaps = np.diff(times, prepend=begin_ns)
-        # The longest gap is the outage. Short ones after it occur by chance at low rates.
-        moments += [*times[gaps >= min(gaps.max(initial=GAP_NS), STALLED_US * 1000)][-1:]]
-    return int(max(moments))
+@dataclass(frozen=True, slots=True)
+class Incident:
+    """One outage or silence of one request name, in seconds of the monotonic clock."""
+
+    name: str
+    symptom: str
+    #: The successes around it, or else the begin and the end of the load.
+    begin_s: float
+    end_s: float
+    #: From when to when requests failed or waited.
+    first_s: float
+    last_s: float
+    has_ended: bool
+    #: When the series of outages began to which it belongs, as those of a server that keeps crashing.
+    series_s: float = math.inf
+    #: Whether some requests succeeded in it, so that its end is only probable.
+    is_partial: bool = False
+    #: Whether too little shows that it was unusual, or how long it lasted.
+    is_suspicion: bool = False
+    #: Whether it began before the name had worked for a second.
+    is_cold_start: bool = False
+    #: For a silence: what the users were seen to do meanwhile, as a clause.
+    meanwhile: str = ""
+    #: For a silence: the request that the server answered as not done meanwhile, if any.
+    declined: str = ""
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether it is a silence, which may be no outage."""
+        return self.symptom == SILENT
+
+    @property
+    def length_s(self) -> float:
+        """How long it lasted at most, within the load."""
+        return self.end_s - self.begin_s
+
+    @property
+    def at_least_s(self) -> float:
+        """How long it lasted at least."""
+        return 0.0 if self.is_doubtful else max(self.last_s - self.first_s, 0.0)
+
+    def lies_within(self, begin_s: float, end_s: float, spare_s: float = STALLED_S) -> bool:
+        """Whether all its requests failed or waited in this period."""
+        return begin_s - spare_s <= self.first_s and self.last_s <= end_s + spare_s
 
 
-def split(period: Period, line: Timeline, failures: Iterable[Trouble]) -> list[Period]:
-    """Return the separate outages in `period`. A success ends an outage, unless the requests around it are failing."""
-    failing = _clipped((part for trouble in failures for part in _failing_seconds(line, trouble)), period)
-    if line.history is not None:
-        failing = [series for part in failing for series in failure_series(line, *part, BY_CHANCE)]
-        return joined([*failing, *_exact_gaps(period, line)], touching=False)
-    begin, end = period
-    # Timeouts are dated when they were sent, and a longer wait that ended in the next second shows that it went on.
-    waited = [(stall.ended, took_s) for stall, took_s in line.stalls.items()]
-    failing = [(a, b + any(ended == b and took_s > b - a for ended, took_s in waited)) for a, b in failing]
-    good = [at_s for at_s in range(int(begin), math.ceil(end)) if line.at(at_s).ok]
-    silent = [(a + 1, b) for a, b in pairwise([int(begin) - 1, *good, math.ceil(end)]) if b > a + 1]
-    # A silence reaches into the seconds on both sides of it, so the bounds of two outages may overlap.
-    starts, stops = {a for a, _ in silent}, {b for _, b in silent}
-    parts = _clipped(((a - (a in starts), b + (b in stops)) for a, b in joined([*failing, *silent])), period)
-    return parts or [period]
+def failures_within(line: Availability, seconds: Iterable[tuple[int, int]]) -> list[Period]:
+    """Return the time from the first failure to the last in each range of seconds."""
+    ranges = (line.failures_in(first, stop if stop <= line.end_s else math.inf) for first, stop in joined(seconds))
+    return [(failures[0].first_s, _last_s(failures)) for failures in ranges if failures]
 
 
-def _failing_seconds(line: Timeline, trouble: Trouble) -> Iterator[Period]:
-    """Divide a trouble at seconds without failures, where those have too many successes to be luck."""
-    seconds = [at_s for at_s in range(trouble.first, trouble.last + 1) if line.is_failing(at_s)]
-    first = trouble.first
-    for before, after in pairwise(seconds):
-        if after > before + 1:
-            calm = line.counts(before + 1, after)
-            if (1 - line.counts(first, before + 1).share) ** (calm.ok) < BY_CHANCE:
-                yield first, before + 1 + (not line.at(before).ok)
-                first = after
-    yield first, trouble.last + 1
+def outages_around(
+    name: str, line: Availability, troubles: Iterable[Period], cuts_s: Sequence[float] = ()
+) -> Iterator[Incident]:
+    """Yield the outages that contain these unusual periods. Each takes in all that went wrong up to the next successes.
 
-
-def failure_series(line: Timeline, begin_s: float, end_s: float, luck: float) -> list[Period]:
-    """Return each series of failures in the history of this period, extended to the successes on either side.
-
-    A series ends at a run of successes that lasts as long as a stall and is less likely than `luck`.
+    At `cuts_s` other trouble began, so that two failures long before and after it need not be one outage.
     """
-    period_ns = int(begin_s * NS_PER_S), int(end_s * NS_PER_S)
-    if line.history is None or not len(failed := within(line.history.failures, *period_ns) / NS_PER_S):
-        return [(begin_s, end_s)]
-    good = np.array([begin_s, *line.exact_successes_s(begin_s, end_s), end_s])
-    following = np.searchsorted(good, failed).clip(1, len(good) - 1)
-    between = np.diff(following)
-    success_share = between.sum() / (between.sum() + len(failed))
-    breaks = np.flatnonzero((success_share**between < luck) & (np.diff(failed) >= STALLED_US / US_PER_S))
-    return [(float(good[part[0] - 1]), float(good[part[-1]])) for part in np.split(following, breaks + 1)]
+    successes, blur_s = line.successes, line.blur_s
+    reaches = [(successes.before(first_s), _resumed_s(line, first_s, last_s)) for first_s, last_s in troubles]
+    for reach in joined(reaches, touching=False):
+        signs: _Signs = sorted([*line.failures_in(*reach), *line.waits_in(*reach)])
+        parts = _split(line, signs, cuts_s) if signs else []
+        for part in parts:
+            first_s, last_s, needed = part[0].first_s, _last_s(part), _needed(line, part, LUCK)
+            proof = max(needed, _needed(line, signs, LUCK)) if part is parts[-1] else 1
+            has_ended = _resumed_s(line, first_s, last_s, proof) < line.end_s + LATE_S
+            has_failed = any(isinstance(sign, Failures) and not sign.is_timeout for sign in part)
+            end_s = max(line.end_s, last_s)
+            if has_ended:
+                resumed_s = min(_resumed_s(line, first_s, last_s, needed), successes.lasts[-1])
+                # After refusals, the server was back when it took the next request. A held one may be answered at once.
+                end_s = max(last_s, resumed_s - line.quickest_s * all(isinstance(sign, Failures) for sign in part))
+                end_s += blur_s
+            if not has_failed:  # if only some requests hang, it takes a while until all users wait
+                earlier = line.waits_in(first_s - (last_s - first_s), first_s)
+                first_s = min([first_s, *(wait.first_s for wait in earlier if abs(wait.ended_s - last_s) < STALLED_S)])
+            begin_s = max(successes.before(first_s, needed) - blur_s, min(line.begin_s, first_s))
+            # A slow failure shows only that the server was down when it was sent.
+            down_s = max(first_s, *(sign.sent_s if isinstance(sign, Failures) else sign.last_s for sign in part))
+            bounds = begin_s, end_s, first_s + blur_s, down_s - blur_s
+            yield Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
 
 
-def _exact_gaps(period: Period, line: Timeline) -> list[Period]:
-    begin, end = period
-    # The history mixes names: a success counts only in a second in which this name had one.
-    good = set(line.good)
-    times = [begin, *(at_s for at_s in line.exact_successes_s(begin, end) if int(at_s) in good), end]
-    gaps = [(a, b) for a, b in pairwise(times) if b - a >= GAP_NS / NS_PER_S]
-    # Besides the longest gap, only those count that are unusual at this name's rate.
-    unusual_s = max(STALLED_US / US_PER_S, STALL_FACTOR / max(line.rate, 1))
-    least_s = min(max((b - a for a, b in gaps), default=0.0), unusual_s)
-    return [(a, b) for a, b in gaps if b - a >= least_s]
+def _resumed_s(line: Availability, first_s: float, last_s: float, nth: int = 1) -> float:
+    """Return the time of the `nth` success after a trouble. One right at its begin was already on its way."""
+    return line.successes.after(max(last_s, first_s + max(GAP_S, line.usual_s)), nth)
 
 
-def _clipped(parts: Iterable[Period], period: Period) -> list[Period]:
-    begin, end = period
-    return [(max(a, begin), min(b, end)) for a, b in parts if a < end and b > begin]
+def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_Signs]:
+    """Divide failures and waits where the successes between them are too many to be luck."""
+    needed = _needed(line, signs, BY_CHANCE)
+    parts, reached_s = [[signs[0]]], signs[0].last_s
+    for sign in signs[1:]:
+        pause_s = sign.first_s - reached_s
+        has_worked = pause_s >= STALLED_S and line.successes.between(reached_s, sign.first_s) >= needed
+        if has_worked or (pause_s > HANGS_S and any(reached_s < at_s <= sign.first_s + GAP_S for at_s in cuts_s)):
+            parts.append([])
+        parts[-1].append(sign)
+        reached_s = max(reached_s, sign.last_s)
+    if line.usual.failed:  # its ordinary failures go on around an outage
+        return [part for part in parts if sum(sign.requests for sign in part) >= MIN_FAILURES] or parts
+    return parts
+
+
+def _needed(line: Availability, signs: _Signs, luck: float) -> int:
+    """Return how many successes in a row are less likely than `luck` while this trouble lasts."""
+    ok = line.successes.between(signs[0].first_s + max(GAP_S, line.usual_s), _last_s(signs) - GAP_S)
+    share = ok / (ok + sum(sign.requests for sign in signs))
+    return math.ceil(math.log(luck) / math.log(share)) if 0 < share < 1 else 1
+
+
+def _last_s(signs: Iterable[Failures | Wait]) -> float:
+    return max(sign.last_s for sign in signs)
+
+
+def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> list[Incident]:
+    """Give each outage the bounds of those among `outages` and `others` within which all its requests failed or waited.
+
+    A name that nobody requested is not down. So if it failed only while other names did, its outage ended with theirs.
+    """
+    ended = (other for other in (*outages, *others) if other.has_ended)
+    witnesses = heapq.nlargest(_MAX_WITNESSES, ended, key=lambda other: (other.at_least_s, -other.length_s))
+    found = []
+    for outage in outages:
+        shared = [other for other in witnesses if outage.lies_within(other.begin_s - GAP_S, other.end_s, 0)]
+        if not shared or (not outage.has_ended and all(other.is_partial for other in shared)):
+            found.append(outage)
+            continue
+        shared += [outage] * outage.has_ended
+        begin_s = min(outage.first_s, max(other.begin_s for other in (outage, *shared)))
+        end_s = min(other.end_s for other in shared)
+        alike = [outage, *(other for other in shared if other.lies_within(begin_s - GAP_S, end_s, 0))]
+        first_s, last_s = max(begin_s, min(other.first_s for other in alike)), max(other.last_s for other in alike)
+        found.append(replace(outage, begin_s=begin_s, end_s=end_s, first_s=first_s, last_s=last_s, has_ended=True))
+    return found

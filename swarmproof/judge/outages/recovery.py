@@ -33,8 +33,22 @@ _BOUNDS: Final = {
 }
 _SPOKEN: Final = {"≤ ": "within", "≥ ": "after at least", "": "after"}
 
+#: Bounds that are closer together are shown as one figure.
+PRECISE_S: Final = 0.2
+
 _TOLD: Final = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s")
 _TOLD_WITH_THE_FAULT: Final = frozenset({"new_leader_s", "first_ack_s", "recovery_s"})
+
+
+def length_text(at_least_s: float | None, at_most_s: float) -> str:
+    """Describe a length that is known within bounds. Runs of earlier releases have no lower one.
+
+    >>> length_text(2.01, 2.05), length_text(1.2, 3.5), length_text(None, 3)
+    ('2.05 s', '1.20 to 3.50 s', 'up to 3.00 s')
+    """
+    if not at_least_s:
+        return f"up to {at_most_s:.2f} s"
+    return f"{at_most_s:.2f} s" if at_most_s - at_least_s <= PRECISE_S else f"{at_least_s:.2f} to {at_most_s:.2f} s"
 
 
 def bound_of(name: str, source: object) -> str:

@@ -18,9 +18,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.detection import RELAPSE_S
-from swarmproof.judge.outages.onsets import HANG_FACTOR
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
+from swarmproof.judge.outages.symptoms import HANG_FACTOR
 from swarmproof.records.measurements.stream_waits import ANSWERED, HEARTBEAT, STOPPED, StreamWaits, WaitKey, Waits
 
 #: No shorter wait is a stall. One that the end of the load interrupts may come from the shutdown, and needs more.

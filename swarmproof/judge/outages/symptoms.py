@@ -1,103 +1,96 @@
-"""The two symptoms of an outage on a timeline, in whole seconds: unusually many failures, and requests that hang."""
+"""Which failures and waits of a timeline are unusual. A page that always fails now and then has no outage.
+
+Every second of every name is a chance for a false alarm, so the limits are strict unless a fault says where to look.
+"""
 
 import math
-from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts, Timeline
+from swarmproof.core.units import US_PER_S
+from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait
+from swarmproof.judge.outages.periods import BY_CHANCE, LUCK, MIN_FAILURES, Period
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts
+from swarmproof.records.measurements.bursts import Ending
+from swarmproof.records.measurements.histogram import Histogram, merge
 
-#: Failures that do not follow a disturbance directly must be at least so many, and no accident. Every second of every
-#: name is a chance for one, so the limits are strict: a G statistic of 20 is about one in 100,000.
-MIN_FAILURES: Final = 3
+#: A G statistic of 20 comes about by chance once in 100,000 times.
 MIN_G: Final = 20.0
-BY_CHANCE: Final = 1e-4
+#: The share of the successes that must be lost, after a fault and without one. Less is for the `fail_ratio` threshold.
+MIN_SHARE: Final = 0.02
+_MIN_UNPLANNED_SHARE: Final = 0.25
+#: Without a fault, a request hangs after this many times the earlier p99.
+HANG_FACTOR: Final = 10
+#: Fewer other requests do not show how long a request usually takes.
+_LEAST_SAMPLES: Final = 3
+#: With fewer, the slow kind of a name's requests may not have occurred yet.
+_ENOUGH_SAMPLES: Final = 20
+#: Requests are compared with those of so many seconds on each side.
+_AROUND_S: Final = 300
 
 
-class Trouble(NamedTuple):
-    """Seconds `first` to `last`, inclusive, in which requests failed or hung."""
-
-    first: int
-    last: int
-    #: Whether this is a wait that left no whole second without a success.
-    is_brief: bool = False
-    #: For a wait, how long the request took.
-    took_s: float = math.inf
+def tolerated_share(usual: Counts) -> float:
+    """Return the share of failures that is no outage after a fault."""
+    expected = (usual.failed + 1) / (sum(usual) + 2)  # few requests say little about how rare failures are
+    return min(2 * expected + MIN_SHARE, (1 + expected) / 2)
 
 
-def waits(
-    line: Timeline, first: int, stop: int, *, injected_s: int, healed_s: int, patience_s: float
-) -> Iterator[Trouble]:
-    """Yield the periods from `first` to before `stop` in which a request was stalled and none succeeded.
+def failing_after_fault(line: Availability, first: int, stop: int) -> Iterator[tuple[int, int]]:
+    """Yield the ranges of seconds with more failures than before the faults. A fault began in second `first`.
 
-    A request that is sent after `healed_s` and ends within `patience_s` is merely slow, or one failure. A brief wait
-    counts only up to `injected_s`, when the disturbance was complete: later ones have other causes too.
+    Failures are expected at first, so there a single one counts for a name that never failed before.
     """
-    for (sent, ended, hangs), took_s in line.stalls.items():
-        last = min(line.success_after(sent) or ended, ended)
-        if last < first or sent >= stop:
-            continue
-        # Without a later success, a single timeout is no more than a single failure.
-        is_late = sent > (healed_s if line.success_after(sent) else first) + 1
-        if is_late and not hangs and ended - sent < patience_s and not _is_down(line, first, sent):
-            continue
-        is_brief = last - sent < 2 and line.at(sent).ok + line.at(last).ok > 0
-        if not is_brief or sent <= injected_s + 1:
-            yield Trouble(max(sent - 1, first), min(last, stop - 1), is_brief, took_s)
-
-
-def beyond_delay(line: Timeline, found: list[Trouble], first: int, healed_s: float) -> list[Trouble]:
-    """Return the waits that are long even for requests that were slowed on purpose, from `first` until `healed_s`."""
-    if not found:
-        return found
-    limit_s = STALL_FACTOR * line.median_s(first, int(healed_s))
-
-    def is_delay(wait: Trouble) -> bool:
-        silent_s = sum(not line.at(at_s).ok for at_s in range(wait.first + 1, wait.last))
-        return line.at(wait.last).ok > 0 and silent_s <= limit_s and wait.last <= healed_s + limit_s + 1
-
-    return [wait for wait in found if not is_delay(wait)]
-
-
-def failures(line: Timeline, first: int, stop: int) -> Iterator[Trouble]:
-    """Yield the periods from `first` to before `stop` with more failures than usual.
-
-    Failures are expected in the first two seconds, so there a single one counts for a name that never failed before.
-    """
-    seconds = line.active(first, stop)
+    seconds, limit = line.active(first, stop), tolerated_share(line.usual)
     place = 0
-    while place < len(seconds) and seconds[place] <= first + 1 and not line.is_failing(seconds[place]):
+    while place < len(seconds) and seconds[place] <= first + 1 and line.at(seconds[place]).share <= limit:
         place += 1
     begin = place
-    while place < len(seconds) and line.is_failing(seconds[place]):
+    while place < len(seconds) and line.at(seconds[place]).share > limit:
         place += 1
-    if place > begin and (not line.usual.failed or _is_unusual(line, seconds[begin:place], line.usual)):
-        yield _trouble(line, seconds[begin:place])
-    else:
-        place = 0
-    yield from _unexpected_failures(line, seconds[place:])
+    if place > begin and (
+        not line.usual.failed or _is_unusual(line, seconds[begin:place], line.usual, is_expected=True)
+    ):
+        yield seconds[begin], seconds[place - 1] + 1
+        seconds = seconds[place:]
+    yield from _failing(line, seconds, line.usual, is_expected=True)
 
 
-def _unexpected_failures(line: Timeline, seconds: Sequence[int]) -> Iterator[Trouble]:
-    calm, place = line.usual, 0
+def failing_unexpectedly(line: Availability) -> Iterator[tuple[int, int]]:
+    """Yield the ranges of seconds with many more failures than before, or, at the start, than afterwards."""
+    worked = line.good[0]
+    if (early := line.active(0, worked)) and worked - max(early[0], line.begin_s) >= 2:
+        failed, later = line.counts(0, worked).failed, line.counts(worked + 1, worked + _AROUND_S)
+        if failed >= MIN_FAILURES and ((later.failed + 1) / (sum(later) + 2)) ** failed < BY_CHANCE:
+            yield early[0], worked
+    if line.failures:
+        yield from _failing(line, line.active(worked + 1, int(line.end_s) + 1), line.at(worked), is_expected=False)
+
+
+def _failing(
+    line: Availability, seconds: Sequence[int], calm: Counts, *, is_expected: bool
+) -> Iterator[tuple[int, int]]:
+    """Compare each stretch of `seconds` with the `calm` counts and the ordinary seconds before it."""
+    place = 0
     while place < len(seconds):
-        stop = _end_of_excess(line, seconds, place)
-        if stop > place and _is_unusual(line, seconds[place:stop], calm):
-            yield _trouble(line, seconds[place:stop])
+        limit = tolerated_share(line.usual) if is_expected else calm.share + (1 - calm.share) * _MIN_UNPLANNED_SHARE
+        stop = _end_of_excess(line, seconds, place, limit)
+        if stop > place and _is_unusual(line, seconds[place:stop], calm, is_expected=is_expected):
+            yield seconds[place], seconds[stop - 1] + 1
             place = stop
             continue
-        # Suspect seconds of a name that never failed must not become the standard for the next ones.
-        if stop == place or line.usual.failed:
+        # After a fault, the suspect seconds of a name that never failed must not become the standard.
+        if stop == place or line.usual.failed or not is_expected:
             ok, failed = line.at(seconds[place])
             calm = Counts(calm.ok + ok, calm.failed + failed)
         place += 1
 
 
-def _end_of_excess(line: Timeline, seconds: Sequence[int], begin: int) -> int:
-    """Return the index at which the failures beyond the tolerated share, summed from `begin`, reach their maximum."""
+def _end_of_excess(line: Availability, seconds: Sequence[int], begin: int, limit: float) -> int:
+    """Return the index at which the failures beyond the share `limit`, summed from `begin`, reach their maximum."""
     total, most, stop = 0.0, 0.0, begin
     for place in range(begin, len(seconds)):
-        total += line.excess(seconds[place])
+        ok, failed = line.at(seconds[place])
+        total += failed - limit * (ok + failed)
         if total <= 0:
             break
         if total > most:
@@ -105,36 +98,68 @@ def _end_of_excess(line: Timeline, seconds: Sequence[int], begin: int) -> int:
     return stop
 
 
-def _trouble(line: Timeline, seconds: Sequence[int]) -> Trouble:
-    """Make a period of failing seconds. Add the second in which a complete outage ended, if anything failed in it."""
-    last = seconds[-1]
-    return Trouble(seconds[0], last + 1 if not line.at(last).ok and line.at(last + 1).failed else last)
-
-
-def _is_unusual(line: Timeline, seconds: Sequence[int], calm: Counts) -> bool:
+def _is_unusual(line: Availability, seconds: Sequence[int], calm: Counts, *, is_expected: bool) -> bool:
     """Whether these seconds have too many failures to come from the same service as the `calm` counts."""
     found = line.counts(seconds[0], seconds[-1] + 1)
     if found.failed < MIN_FAILURES or found.share <= calm.share:
         return False
-    if seconds[-1] > line.good[-1]:  # it never succeeded again
-        in_a_row = line.counts(line.good[-1] + 1, seconds[-1] + 1).failed
-        if in_a_row >= MIN_FAILURES and calm.share**in_a_row < BY_CHANCE:
-            return True
-    return g_statistic(found, calm) > MIN_G
-
-
-def g_statistic(found: Counts, calm: Counts) -> float:
-    """Return the G statistic of two shares of failures: the higher, the less likely that they differ by chance."""
-    together = Counts(found.ok + calm.ok, found.failed + calm.failed)
-    return 2 * (_log_likelihood(found) + _log_likelihood(calm) - _log_likelihood(together))
-
-
-def _is_down(line: Timeline, first: int, at_s: int) -> bool:
-    """Whether requests have kept failing from the last success up to this second."""
-    place = bisect_right(line.good, at_s)
-    since = line.good[place - 1] if place else first
-    return line.counts(since + 1, at_s + 1).failed >= (1 if since <= first else MIN_FAILURES)
+    both = Counts(found.ok + calm.ok, found.failed + calm.failed)
+    if 2 * (_log_likelihood(found) + _log_likelihood(calm) - _log_likelihood(both)) > MIN_G:
+        return True
+    # Less is enough if the name never succeeded again.
+    if (in_a_row := line.counts(line.good[-1] + 1, seconds[-1] + 1).failed) < MIN_FAILURES:
+        return False
+    if is_expected:
+        return calm.share**in_a_row < BY_CHANCE
+    # How likely is it that, in a random order, so many of its failures come last?
+    chance = math.prod((both.failed - done) / (sum(both) - done) for done in range(min(in_a_row, both.failed, 1000)))
+    return chance < (LUCK if line.failures[0].first_s >= line.good[-1] else BY_CHANCE)
 
 
 def _log_likelihood(counts: Counts) -> float:
     return sum(count * math.log(count / sum(counts)) for count in counts if count)
+
+
+def is_hang(line: Availability, wait: Wait) -> bool:
+    """Whether nothing succeeded for a second of this wait."""
+    return wait.last_s - wait.first_s >= HANGS_S + line.blur_s
+
+
+def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tuple[Period, bool]]:
+    """Yield the unusually long hangs, and whether enough other requests prove that. One of `patience_s` needs few."""
+    is_waiting = any(wait.ending == Ending.ABANDONED for wait in line.waits)
+    hangs: dict[float, Wait] = {}  # the longest before each success
+    for wait in sorted(line.waits, key=lambda wait: wait.took_s):
+        resumed_s = line.successes.after(wait.last_s)
+        # A name's last request may time out like any other: that is one failure.
+        is_last = resumed_s == math.inf and wait.last_s < line.end_s and not is_waiting
+        if is_hang(line, wait) and (wait.took_s >= patience_s or not is_last):
+            hangs[resumed_s] = wait
+    is_last_proven: bool | None = None
+    for resumed_s, wait in sorted(hangs.items()):
+        first, stop, has_resumed = int(wait.first_s), int(wait.last_s) + 2, resumed_s < line.end_s
+        earlier = line.histogram(first - _AROUND_S, first + 1)
+        is_proven = _is_long(wait, earlier, patience_s, has_resumed=has_resumed)
+        if not is_proven:
+            if earlier.total >= _ENOUGH_SAMPLES and is_last_proven is None and wait.last_s < line.end_s + HANGS_S:
+                continue
+            others = merge([earlier, line.histogram(stop, stop + _AROUND_S)])
+            # Several hangs are each other's p99, so the first must not make the next look usual.
+            is_rare = wait.took_s >= HANG_FACTOR * others.percentile_us(90) / US_PER_S
+            if not is_rare or (resumed_s < math.inf and others.total < _LEAST_SAMPLES):
+                continue
+            is_proven = bool(is_last_proven) or _is_long(wait, others, patience_s, has_resumed=has_resumed)
+            is_alone = line.histogram(first, stop).above(wait.took_s * US_PER_S / 2).total < 2
+            if not is_proven and has_resumed and is_alone and line.latency.outcomes(None, first + 1, stop - 2)[0]:
+                continue  # one slow request, while other names worked
+        is_last_proven = is_proven
+        yield (wait.first_s, wait.last_s), is_proven
+
+
+def _is_long(wait: Wait, others: Histogram, patience_s: float, *, has_resumed: bool) -> bool:
+    least_s = HANG_FACTOR * others.percentile_us(99) / US_PER_S
+    if others.total < _ENOUGH_SAMPLES:
+        least_s = max(least_s, patience_s)
+    if not has_resumed:  # it is only known to take longer than this, as an earlier slow request may have
+        least_s = max(least_s, min(STALL_FACTOR * others.max_us / US_PER_S, patience_s))
+    return others.total >= _LEAST_SAMPLES and wait.took_s >= least_s

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.measurements.roles import Role, is_connection_attempt, role_by_name
+from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.tracking.lineage import note_failure
@@ -148,6 +148,8 @@ class Evidence:
         self.intervals: set[str] = set()
         #: Where users were blocked in an unknown client until they were stopped -> how many, and the longest wait (s).
         self.blocked: dict[str, tuple[int, float]] = {}
+        #: Those of these places at which the script itself waited for a queue, an event or a lock.
+        self.waits_of_script: set[str] = set()
         #: The last monotonic second in which a user was seen running; known when the test stops.
         self.users_until_s: int | None = None
         #: Address -> how often the users connected, or sent a datagram, to it.
@@ -250,8 +252,12 @@ class Evidence:
 
     @property
     def longest_blocked_s(self) -> float:
-        """The longest time for which a user had been blocked in its script when the load ended; 0 if none was."""
-        return max((waited_s for _, waited_s in self.blocked.values()), default=0.0)
+        """The longest time for which a stopped user may have waited for an unreported request; 0 if none did.
+
+        Behind the script's queue can be a client that reports only responses, unless the run has no such client.
+        """
+        harmless = self.waits_of_script if all(map(is_http, self.heard)) else ()
+        return max((waited_s for place, (_, waited_s) in self.blocked.items() if place not in harmless), default=0.0)
 
     def take(self) -> dict[str, Any]:
         """All since the last `take`, as plain data; {} when there is nothing."""
@@ -266,7 +272,7 @@ class Evidence:
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
-        for name in ("heard", "one_way", "unchecked", "intervals", "after_on_start"):
+        for name in ("heard", "one_way", "unchecked", "intervals", "after_on_start", "waits_of_script"):
             if new := getattr(self, name) - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
@@ -316,6 +322,7 @@ class Evidence:
         for operation, role in taken.get("roles", {}).items():
             self.note_role(redact(str(operation)), Role(role))
         self.after_on_start.update(_names(taken.get("after_on_start", ())))
+        self.waits_of_script.update(map(str, taken.get("waits_of_script", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
         self.unchecked.update(_names(taken.get("unchecked", ())))
         self.intervals.update(_names(taken.get("intervals", ())))

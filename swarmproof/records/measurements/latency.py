@@ -22,12 +22,14 @@ import msgpack
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.clock import Reading, read_clock, shift_ns
+from swarmproof.records.measurements.bursts import Burst, Ending, from_bytes, to_bytes
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import Histogram, checked, merge
 from swarmproof.records.measurements.latency_pages import Pages, Total, histogram_of, outcomes_of
 from swarmproof.records.measurements.latency_recorder import (
     CANCELLED,
     FAILED,
+    NO_RESPONSE,
     OK,
     OUTCOMES,
     RESPONSE,
@@ -54,6 +56,7 @@ from swarmproof.records.storage.salvage import files_in, salvaging
 __all__ = [
     "CANCELLED",
     "FAILED",
+    "NO_RESPONSE",
     "OK",
     "OUTCOMES",
     "RESPONSE",
@@ -146,6 +149,10 @@ class LatencyStore:
         # Successes without a response time. `_pages` and `_totals` count them too.
         self._untimed_pages = Pages()
         self._untimed_totals: Counter[str] = Counter()
+        #: By operation, the requests without a response that the script called successes.
+        self.without_response: Counter[str] = Counter()
+        #: False for the records of releases up to 0.2.0.
+        self.has_bursts = True
         #: What the processes know of themselves.
         self.evidence = Evidence()
         #: The series that are not requests. No other method counts them.
@@ -199,12 +206,16 @@ class LatencyStore:
             self._name_limit = RequestNames(FLEET_FACTOR * int(limit), protected)
         for name, seconds in delta["operations"].items():
             operation = self._row_of(name)
+            self.has_bursts &= "bursts" in delta
+            bursts = delta.get("bursts", {}).get(name, {})
             for second, ((ok, failed, unknown, cancelled), response, service) in seconds.items():
                 at_s = int(second) + shift_s
                 self._newest_s = max(self._newest_s or at_s, at_s)
                 row = (ok, failed, unknown, cancelled), checked(response), checked(service)
                 self._totals[operation].add(row)
-                self._pages.add(operation, at_s, row)
+                packed = bursts.get(second, ())
+                self._pages.add(operation, at_s, (*row, to_bytes(packed, int(second) + exact_ns / NS_PER_S)))
+                self.without_response[operation] += sum(burst[1] for burst in packed if burst[0] == Ending.NO_RESPONSE)
                 if not span:  # written before there were spans
                     self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
         for name, seconds in delta.get("untimed", {}).items():
@@ -269,6 +280,15 @@ class LatencyStore:
                 waited_s = longest_us / 1e6
                 begin_s = min(self.stopped_s(at_s, end_s) - waited_s, end_s)
                 yield Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
+
+    def abandoned_in(self, operation: str, second: int) -> int:
+        """Count the requests that had waited for long when their users were stopped in this second."""
+        return self._waits.get(operation, {}).get(second, (0, 0))[0]
+
+    def bursts(self, operation: str) -> Iterator[Burst]:
+        """Yield the bursts of all processes, second by second."""
+        for _, rows in self._pages.by_second([operation], None, None):
+            yield from from_bytes(b"".join(stored for row in rows for stored in row[3:]))
 
     def stopped_s(self, second: int, end_s: float) -> float:
         """Return by when the users that were stopped in this second had stopped.

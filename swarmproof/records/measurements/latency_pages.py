@@ -25,14 +25,15 @@ BUDGET_BYTES: Final = 24_000_000
 #: What Python's objects add to the buckets of a row.
 _ROW_BYTES: Final = 700
 
-#: What one process recorded of one operation in one second: [ok, failed, unknown, cancelled], response, service.
-Row = tuple[Sequence[int], Packed, Packed]
+#: What one process recorded of one operation in one second: [ok, failed, unknown, cancelled], response, service,
+#: and its bursts if it has any.
+Row = tuple[Sequence[int], Packed, Packed, *tuple[bytes, ...]]
 _Rows = dict[int, list[Row]]
 
 
 def histogram_of(rows: Iterable[Row], kind: str) -> Histogram:
     is_service = {RESPONSE: False, SERVICE: True}[kind]
-    return HistogramSum(service if is_service else response for _, response, service in rows).histogram()
+    return HistogramSum(row[2] if is_service else row[1] for row in rows).histogram()
 
 
 def outcomes_of(counts: Iterable[Sequence[int]]) -> tuple[int, int, int, int]:
@@ -92,7 +93,11 @@ class Pages:
         page = pages.get(number) or pages.setdefault(number, _Page())
         if self._cached.pop(page, None) is not None:
             self._cached_bytes -= page.size_bytes
-        size_bytes = _ROW_BYTES + 3 * (len(row[1][0]) + len(row[2][0]))
+        size_bytes = (
+            _ROW_BYTES
+            + 3 * (len(row[1][0]) + len(row[2][0]))
+            + sum(len(part) for part in row[3:] if isinstance(part, bytes))
+        )
         page.filled |= 1 << place
         page.unwritten.setdefault(second, []).append(row)
         page.size_bytes += size_bytes

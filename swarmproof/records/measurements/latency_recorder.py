@@ -15,6 +15,7 @@ import numpy as np
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records.clock import read_clock
+from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Bursts, Ending, GrowingBurst
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, Ints, merge
 from swarmproof.records.storage.appending import Appender
 
@@ -23,6 +24,13 @@ FAILED = 1
 UNKNOWN = 2
 CANCELLED = 3
 OUTCOMES = (OK, FAILED, UNKNOWN, CANCELLED)
+#: Recorded in place of OK if the script calls a request a success although no response came. It counts as OK in every
+#: table, and as a failure in the search for outages.
+NO_RESPONSE = 4
+
+_ENDINGS = (Ending.SUCCEEDED, Ending.FAILED, Ending.FAILED, Ending.ABANDONED, Ending.NO_RESPONSE)
+#: No request is close enough to extend it.
+_NO_BURST = GrowingBurst(-NS_PER_S, -NS_PER_S)
 
 RESPONSE = "response"
 SERVICE = "service"
@@ -38,7 +46,8 @@ _TAKEN_WITHIN = 10
 #: service]; "span": [when the first was due, when the last ended] in ns, None when nothing ended; where there are any,
 #: "waits": operation -> second -> [packed response, packed service] of the cancelled ones, until their users were
 #: stopped; "evidence": see `swarmproof.records.measurements.evidence`; "names": [limit, protected] of `RequestNames`;
-#: "metrics": see `MetricRecorder.take`; "untimed": operation -> second -> how many of its successes had no time.
+#: "metrics": see `MetricRecorder.take`; "untimed": operation -> second -> how many of its successes had no time;
+#: "bursts": operation -> second -> see `Bursts.pack`.
 Delta = dict[str, Any]
 
 
@@ -66,12 +75,23 @@ class LatencyRecorder:
             if len(seconds) >= _TAKEN_WITHIN:
                 seconds[next(reversed(seconds))].compact()
             second = seconds[number] = Second()
-        second.outcomes[outcome] += 1
-        self.newest = (operation, return_ns - intended_ns)
-        if outcome == CANCELLED:
-            intended_ns = return_ns
+        took_ns = return_ns - intended_ns
+        self.newest = (operation, took_ns)
+        if outcome or took_ns >= WAIT_NS:
+            # A failure says something about the time at which it was sent, however late that was.
+            second.bursts.add(_ENDINGS[outcome], intended_ns if outcome in (OK, CANCELLED) else call_ns, return_ns)
+            if outcome == CANCELLED:
+                second.outcomes[CANCELLED] += 1
+                self._cover(return_ns, return_ns)
+                return
+            outcome = OK if outcome == NO_RESPONSE else outcome
+        elif 0 <= return_ns - (burst := second.quick_successes).last_ended_ns <= GAP_NS:
+            burst.last_ended_ns = return_ns
+            burst.requests += 1
         else:
-            second.add_one((return_ns - intended_ns) // NS_PER_US, (return_ns - call_ns) // NS_PER_US)
+            second.quick_successes = second.bursts.add(Ending.SUCCEEDED, return_ns, return_ns)
+        second.outcomes[outcome] += 1
+        second.add_one(took_ns // NS_PER_US, (return_ns - call_ns) // NS_PER_US)
         self._cover(intended_ns, return_ns)
 
     def cancelled(self, operation: str, intended_ns: int, call_ns: int, now_ns: int) -> None:
@@ -85,13 +105,16 @@ class LatencyRecorder:
 
     def fail_afterwards(self, operation: str, return_ns: int, now_ns: int) -> None:
         """Correct a success recorded at `return_ns`, perhaps in an earlier delta: it failed now. Its time stays."""
-        self._seconds.setdefault(operation, {}).setdefault(return_ns // NS_PER_S, Second()).outcomes[OK] -= 1
+        second = self._second(operation, return_ns // NS_PER_S)
+        second.outcomes[OK] -= 1
+        second.bursts.add(Ending.WITHDRAWN, return_ns, return_ns)
         self.record_untimed(operation, now_ns, FAILED)
 
     def record_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
         """One that ended, nobody knows how long after it began."""
-        second = self._seconds.setdefault(operation, {}).setdefault(return_ns // NS_PER_S, Second())
-        second.outcomes[outcome] += 1
+        second = self._second(operation, return_ns // NS_PER_S)
+        second.bursts.add(_ENDINGS[outcome] if outcome else Ending.UNTIMED, return_ns, return_ns)
+        second.outcomes[OK if outcome == NO_RESPONSE else outcome] += 1
         if outcome == OK:
             self._untimed.setdefault(operation, Counter())[return_ns // NS_PER_S] += 1
         self._cover(return_ns, return_ns)
@@ -113,9 +136,9 @@ class LatencyRecorder:
         found = yield from _seconds_of(intended_ns, call_ns, return_ns, counts)
         if not found:
             return
-        seconds = self._seconds.setdefault(operation, {})
-        for number, count, response, service in found:
-            second = seconds.setdefault(number, Second())
+        for number, count, response, service, times in found:
+            second = self._second(operation, number)
+            second.bursts.add_many(Ending.SUCCEEDED, *times)
             second.outcomes[OK] += count
             second.response.append(response)
             second.service.append(service)
@@ -127,9 +150,13 @@ class LatencyRecorder:
             operation: {second: bucket.pack() for second, bucket in seconds.items()}
             for operation, seconds in self._seconds.items()
         }
+        bursts = {
+            operation: {second: bucket.bursts.pack(second) for second, bucket in seconds.items()}
+            for operation, seconds in self._seconds.items()
+        }
         span, self._span = self._span, None
         self._seconds = {}
-        delta: Delta = {"clock": read_clock(), "operations": operations, "span": span}
+        delta: Delta = {"clock": read_clock(), "operations": operations, "span": span, "bursts": bursts}
         if self._untimed:
             delta["untimed"] = {operation: dict(seconds) for operation, seconds in self._untimed.items()}
             self._untimed = {}
@@ -148,10 +175,17 @@ class LatencyRecorder:
         self._untimed = {}
         self.stopped_ns = None
 
+    def _second(self, operation: str, number: int) -> "Second":
+        seconds = self._seconds.setdefault(operation, {})
+        return seconds.get(number) or seconds.setdefault(number, Second())
+
     def _cover(self, first_ns: int, last_ns: int) -> None:
         """A sample was due at `first_ns` (the earliest of several), one ended at `last_ns` (the latest)."""
-        if self._span is None or first_ns < self._span[0] or last_ns > self._span[1]:
-            self._span = joined(self._span, (first_ns, last_ns))
+        span = self._span
+        if span is None or first_ns < span[0]:
+            self._span = joined(span, (first_ns, last_ns))
+        elif last_ns > span[1]:
+            self._span = span[0], last_ns
 
 
 def warm_up() -> None:
@@ -162,15 +196,15 @@ def warm_up() -> None:
     scratch.take()
 
 
-#: A second, how many ended well in it, their response and service times.
-_Found = list[tuple[int, int, Histogram, Histogram]]
+#: A second, how many ended well in it, their response and service times, and the arguments of `Bursts.add_many`.
+_Found = list[tuple[int, int, Histogram, Histogram, tuple[Ints, Ints, Ints | None]]]
 
 
 def _seconds_of(
     intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
 ) -> Generator[None, None, _Found]:
     """Samples (each `counts` times, or once) by the seconds in which they ended; pauses between two histograms."""
-    response_us = (return_ns - intended_ns) // NS_PER_US
+    response_ns = return_ns - intended_ns
     service_us = (return_ns - call_ns) // NS_PER_US
     at_second = return_ns // NS_PER_S
     found: _Found = []
@@ -179,9 +213,10 @@ def _seconds_of(
         chosen = at_second == second
         weights = None if counts is None else counts[chosen]
         number = int(chosen.sum()) if weights is None else int(weights.sum())
-        response = Histogram.of(response_us[chosen], weights)
+        times = response_ns[chosen], return_ns[chosen], weights
+        response = Histogram.of(times[0] // NS_PER_US, weights)
         yield
-        found.append((second, number, response, Histogram.of(service_us[chosen], weights)))
+        found.append((second, number, response, Histogram.of(service_us[chosen], weights), times))
     return found
 
 
@@ -203,10 +238,13 @@ class LatencyLog:
 class Second:
     """One operation in one second: how many ended how, and their histograms, merged when asked for."""
 
-    __slots__ = ("_one_by_one", "outcomes", "response", "service")
+    __slots__ = ("_one_by_one", "bursts", "outcomes", "quick_successes", "response", "service")
 
     def __init__(self) -> None:
         self.outcomes = [0, 0, 0, 0]
+        self.bursts = Bursts()
+        #: The burst that the next quick success probably belongs to.
+        self.quick_successes = _NO_BURST
         self.response: list[Histogram] = []
         self.service: list[Histogram] = []
         self._one_by_one: tuple[GrowingHistogram, GrowingHistogram] | None = None

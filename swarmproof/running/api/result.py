@@ -93,8 +93,11 @@ class Outage:
     delayed: int | None = None
     not_recovered: int | None = None
     source: str = ""
-    #: The longest single outage; 0 without one. None also if it had not ended: see `not_recovered`.
+    #: The most that an outage lasted; 0 without one. None also if it had not ended: see `not_recovered`.
     outage_s: float | None = None
+    #: The lower bounds of `outage_s` and `recovery_s`: for so long requests failed or waited.
+    outage_at_least_s: float | None = None
+    recovery_at_least_s: float | None = None
 
 
 @dataclass(frozen=True)

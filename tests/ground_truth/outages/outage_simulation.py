@@ -209,7 +209,7 @@ def _broken(how: str, begin_s: float, end_s: float = 1e9) -> Callable[[World], W
 
 def _scenarios() -> Iterator[tuple[str, tuple[Callable[[World], World], str]]]:
     for how in ("fails", "half fails", "times out", "hangs", "refuses", "renames"):
-        yield f"{how} from 3 s on", (_broken(how, 3), "invalid")
+        yield f"{how} from 3 s on", (_broken(how, 3), "unknown" if how == "refuses" else "invalid")
         yield f"{how} for the last 6 s", (_broken(how, 23.5), "unknown")
         yield f"{how} for 6 s", (_broken(how, 10, 16), NOTED)
     yield "vanishes for good", (_broken("vanishes", 10), NOTED)
@@ -217,8 +217,8 @@ def _scenarios() -> Iterator[tuple[str, tuple[Callable[[World], World], str]]]:
     yield "fails before a fault", (lambda w: _broken("fails", 4, 8)(w.kill(15, 17)), NOTED)
     yield "fails long after a fault", (lambda w: _broken("fails", 20, 24)(w.kill(3, 5)), NOTED)
     yield "fails through a fault", (lambda w: _broken("fails", 3)(w.kill(10, 12)), "invalid")
-    for how in ("refuses", "renames", "vanishes"):
-        yield f"{how} after a fault", (lambda w, how=how: w.kill(5, 8).breaks(how, 5).users("sdk ask", 10), "invalid")
+    for how, result in (("refuses", "unknown"), ("renames", "invalid"), ("vanishes", "unknown")):
+        yield f"{how} after a fault", (lambda w, how=how: w.kill(5, 8).breaks(how, 5).users("sdk ask", 10), result)
     for how in ("fails", "hangs", "times out"):
         yield f"{how} for the first 6 s", (lambda w, how=how: w.breaks(how, 0, 6).users("GET /", 10), NOTED)
         yield f"slugs: {how} for 6 s", (lambda w, how=how: _slugs(w.breaks(how, 10, 16)), NOTED)

@@ -1,6 +1,5 @@
 """Outages without a declared fault: sound runs stay clean, and a server that was made to misbehave is noticed."""
 
-import json
 import os
 import threading
 import time
@@ -34,7 +33,7 @@ def test_a_silence_in_the_first_seconds_is_noticed(from_s):
 
 
 @pytest.mark.sample(1)
-@pytest.mark.parametrize("how", ["fails", "hangs", "refuses", "renames"])
+@pytest.mark.parametrize("how", ["fails", "hangs", "renames"])
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_recovery_is_the_length_of_the_outage(how, is_planned):
     for seed in range(SEEDS):
@@ -42,7 +41,7 @@ def test_recovery_is_the_length_of_the_outage(how, is_planned):
         case = (world.kill(6, 12.8) if is_planned else world).case()
         measured, holds, _ = thresholds.evaluate(case, "recovery", "< 2s")
         assert not holds
-        assert 6.7 <= measured <= 9
+        assert 6.7 <= measured <= 7
         assert bool(checked(case).evidence.get("unplanned_outages")) != is_planned
 
 
@@ -135,7 +134,7 @@ def test_a_client_that_does_not_reconnect_is_told_apart_from_the_store():
     world.faults[0].figures["probe_ack_s"] = 3.4
     check = checked(world.case())
     assert check.verdict == "invalid"
-    assert "failure SELECT" in check.reason
+    assert "postgres SELECT" in check.reason
     assert "3.4 s" in check.reason
 
 
@@ -197,11 +196,9 @@ def test_a_dead_server_is_told_apart_from_a_script_that_is_done(tmp_path, dies, 
         server.server_close()
     kinds = [one["kind"] for one in result.observations if one["check"] == "liveness"]
     assert (result.checks["liveness"].verdict, kinds) == (
-        ("invalid", ["lasting outage"]) if dies else ("valid", ["silence"])
+        ("unknown", ["open outage"]) if dies else ("valid", ["silence"])
     ), result.output
-    assert [(one["name"], one["has_ended"]) for one in result.unplanned_outages] == [("SDK ask", False)] * dies
-    bands = [[one["from_s"], one["to_s"]] for one in result.unplanned_outages]
-    assert f'"unplanned":{json.dumps(bands)}'.replace(" ", "") in result.report.read_text().replace(" ", "")
+    assert not result.unplanned_outages
 
 
 def test_a_rare_name_that_fails_only_in_a_much_later_fault_had_no_outage_before():

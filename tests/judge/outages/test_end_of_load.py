@@ -32,12 +32,9 @@ def test_an_outage_lasts_until_the_next_success(is_exact: bool, end_s: float, ba
     (impact,) = impacts_of(load.faults, latency, {}, UserHistory.of(operations) if is_exact else None)
     if back_s is None:
         assert impact.outage_s is None
-    elif is_exact:
+    else:
         assert impact.outage_s == pytest.approx(back_s - 5.38, abs=0.01)
         assert impact.recovery_s == pytest.approx(back_s - 5.3, abs=0.01)
-    else:
-        assert impact.outage_s is not None
-        assert impact.outage_s >= back_s - 5.38
 
 
 @pytest.mark.sample(2)

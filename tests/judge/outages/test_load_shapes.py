@@ -31,10 +31,10 @@ def test_a_pause_without_users_is_no_outage(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_an_outage_after_a_pause_begins_when_the_users_return(seed: int) -> None:
+def test_a_silence_after_a_pause_begins_when_the_users_return(seed: int) -> None:
     world = World(seed).breaks("refuses", 10, 22)
     (incident,) = incidents_with_a_pause(world)
-    assert not incident.is_doubtful
+    assert incident.is_doubtful
     assert 12 <= incident.begin_s - world.start_s <= 14
     assert 22 <= incident.end_s - world.start_s <= 24
 

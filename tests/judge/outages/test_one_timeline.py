@@ -11,8 +11,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.costs import write_outages
-from swarmproof.judge.outages.detection import State, find_outages
-from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.judge.outages.detection import State
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.web.view import view
 from swarmproof.records.clocks import CLOCKS_JSON
@@ -74,9 +73,8 @@ def test_all_outputs_show_the_same_outage(run: RunDirectory, source: str, fails:
 
     (row,) = contents.outages
     begin, end = (5 + float(since_s) for since_s in row["outage_periods_s"].split(".."))
-    rounding_s = 1 if source == "seconds" else 0
-    assert DOWN_S - rounding_s - 0.05 <= begin <= DOWN_S + 0.05
-    assert UP_S - 0.05 <= end <= UP_S + rounding_s + 0.05
+    assert DOWN_S - 0.05 <= begin <= DOWN_S + 0.05
+    assert UP_S - 0.05 <= end <= UP_S + 0.05
     assert float(row["outage_s"]) == pytest.approx(end - begin, abs=0.002)
 
     (request,) = liveness.check(case).evidence["requests"]
@@ -161,6 +159,7 @@ def test_a_timeline_has_outages_without_any_fault(
     seed: int, behaviour: dict[str, Any], truth: list[tuple[float, float]], state: State
 ) -> None:
     load = Load(seed, times=()).send("GET /", 40, **behaviour)
-    (outage,) = find_outages(Timeline(load.case().latency, "GET /")).values()
-    found = [(begin - load.start_s, end - load.start_s) for begin, end in outage.downtime]
-    assert (found, outage.state) == ([pytest.approx(period, abs=1.05) for period in truth], state)
+    outages = load.case().unplanned_outages
+    found = [(outage.begin_s - load.start_s, outage.end_s - load.start_s) for outage in outages]
+    assert found == [pytest.approx(period, abs=0.1) for period in truth]
+    assert all(outage.has_ended for outage in outages) == (state is State.WORKS)

@@ -105,11 +105,13 @@ def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[s
     latest_s = min([last.start, *(one.requested_ns // NS_PER_S - 1 for one in active)])
     down = []
     for one in case.incidents:
-        if one.is_doubtful or one.begin_s > latest_s or one.end_s < end_s:
+        if one.is_doubtful or int(one.first_s) > latest_s or one.last_s + 1 < end_s:
             continue
         # One incident may join the outages of the rollout and the rollback, although requests succeeded between them.
         outages = (impact.outages[one.name] for impact in case.impacts if one.name in impact.outages)
-        is_unbroken = any(begin <= last.start and end_s <= end for outage in outages for begin, end in outage.downtime)
+        is_unbroken = any(
+            int(begin) <= last.start and end_s <= end for outage in outages for begin, end in outage.downtime
+        )
         if is_unbroken or not case.latency.outcomes(one.name, last.start, last.stop)[0]:
             down.append(one.name)
     return list(dict.fromkeys(down))

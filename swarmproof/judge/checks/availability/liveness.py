@@ -23,6 +23,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.judge.outages.impact import Impact, Outage, State
+from swarmproof.judge.outages.recovery import length_text
 from swarmproof.judge.run_events import Activity, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
@@ -172,6 +173,7 @@ def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
     return {
         "name": name,
         "outage_s": round(max(outage.longest_s for outage in outages), 3),
+        "outage_at_least_s": round(max(outage.at_least_s for outage in outages), 3),
         "failed": sum(outage.failed for outage in outages),
         "recovered": {State.WORKS: True, State.FAILS: False}.get(_state_of(outages)),
         **({"script_omitted": causes[0]} if causes else {}),
@@ -184,13 +186,12 @@ def _verdict_on_names(names: dict[State, list[str]], last: Impact, bound_s: floa
     probe_s = last.fault.figures.get("probe_ack_s")
     probe = "" if probe_s is None else f", though the supervisor's probe write succeeded after {probe_s:.1f} s"
     if failing := names[State.FAILS]:
-        how = "still failing or unanswered"
-        if why := ceased.get(failing[0]):
-            how = f"it ceased while {why}, and was still silent"
-        return INVALID, f"{_listed(failing)} did not recover: {how} {bound_s:g} s after the heal{probe}"
+        how = f"still failing or unanswered {bound_s:g} s after the heal"
+        return INVALID, f"{_listed(failing)} did not recover: {how}{probe}"
     if undecided := names[State.OPEN]:
         if watched_s >= bound_s and all(name in ceased for name in undecided):
-            return UNKNOWN, f"{_listed(undecided)} ceased with the fault, and no later request shows a recovery{probe}"
+            how = f"while {ceased[undecided[0]]}" if ceased[undecided[0]] else "with the fault"
+            return UNKNOWN, f"{_listed(undecided)} fell silent {how}, and no later request shows a recovery{probe}"
         if watched_s >= bound_s:
             late = f"the load ended {watched_s - bound_s:.1f} s after the deadline of {bound_s:g} s"
             return UNKNOWN, f"too few requests show whether {_listed(undecided)} recovered: {late}; run it for longer"
@@ -209,10 +210,10 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
     worst = max(requests, key=lambda row: row["outage_s"])
     if not worst["outage_s"]:
         if impacts[-1].is_observed and any(impact.is_untested for impact in impacts):
-            return "outage not measured: no request succeeded during a fault"
+            return "outage not measured: no request ended during a fault"
         return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
-    bound = "" if all(impact.is_exact for impact in impacts) else "up to "
-    return f"longest outage {bound}{worst['outage_s']:.2f} s ({worst['name']})"
+    at_least_s = max(row.get("outage_at_least_s", 0) for row in requests)
+    return f"longest outage {length_text(at_least_s, worst['outage_s'])} ({worst['name']})"
 
 
 def _listed(names: Sequence[str]) -> str:

@@ -17,8 +17,9 @@ from swarmproof.judge.observations.rules import (
 )
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.impact import IN_TURN, Impact, State, beside_faults
-from swarmproof.judge.outages.incidents import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
+from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, STALLED, Incident
 from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
+from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.records.run.observations import Observation
 
@@ -37,7 +38,7 @@ _UNRECOVERED: Final = {
 }
 DECISIVE: Final = frozenset(_UNRECOVERED.values())
 
-_VERBS: Final = {FAILED: "failed", HUNG: "hung", SILENT: "got no response", STALLED: "stalled"}
+_VERBS: Final = {FAILED: "failed", HUNG: "hung", STALLED: "stalled"}
 
 
 def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observation]:
@@ -49,12 +50,14 @@ def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observatio
             if outage.state in (State.FAILS, State.OPEN):
                 is_late = outage.state is State.FAILS
                 text = "did not recover by the deadline" if is_late else "had not recovered when the load ended"
+                if outage.has_ceased:
+                    text = "fell silent, and no later request shows a recovery"
                 if outage.script_cause:
                     text = f"did not recover in time, but {outage.script_cause.omission.value}"
                 kind = _UNRECOVERED[is_late, outage.has_resumed]
                 yield Observation(kind, name, f"{name} {text}", _ns(begin_s), _ns(end_s))
             elif outage.periods:
-                # It recovered in time, so only rounding puts the end beyond the deadline.
+                # It recovered in time, although the next success may have come after the deadline.
                 end_s = min(end_s, impact.healed_s + bound_s - 1e-3)
                 begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
                 count = max(len(outage.downtime), 1)
@@ -69,27 +72,30 @@ def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = Fals
 def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observation]:
     """Yield the observation of each unplanned outage."""
     bound_s = case.recovery_bound_s
+    load_end_s = case.latency.span().end_s if case.latency else math.inf
     for one in incidents:
-        why = f" while {one.reason}" if one.reason else ""
-        if one.is_doubtful and one.declined:
+        if one.meanwhile:
+            kind, text = SILENCE if one.has_ended else OPEN_OUTAGE, f"{one.name} fell silent while {one.meanwhile}"
+        elif one.is_doubtful and one.declined:
             kind, text = SILENCE, f"{one.name} {_without_success(one)}"
         elif one.is_doubtful:
             kind, text = SILENCE, f"{one.name} fell silent: either it was not sent, or its client reports no failures"
         elif one.symptom == IDLE:
             kind = OPEN_OUTAGE
             text = f"a stream of {one.name} was stalled or idle for the last {one.length_s:.0f} s of the load"
+            text += f"; if it is meant to be quiet, add --tolerate 'unrecovered{{{one.name}}}'"
         elif one.has_ended:
-            kind, text = OUTAGE, f"{one.name} had an outage: it {_VERBS[one.symptom]}{why}"
+            kind, text = OUTAGE, f"{one.name} had an outage: it {_VERBS[one.symptom]}"
         else:
-            # The begin is rounded down. A later fault has a deadline of its own, so its time does not count.
+            # A later fault has a deadline of its own, so its time does not count.
             pending = (impact.begin_s for impact in case.impacts if impact.healed_s + bound_s > one.end_s)
-            is_late = min([one.end_s, *pending]) - one.begin_s - 0.5 >= bound_s
+            is_late = min([one.last_s, load_end_s, *pending]) - min(one.first_s, one.series_s) >= bound_s
             kind = LASTING_OUTAGE if is_late else OPEN_OUTAGE
             ending = f"did not recover within {bound_s:g} s" if is_late else "had not recovered when the load ended"
-            text = f"{one.name} had worked, then {_VERBS[one.symptom]}{why}, and {ending}"
+            text = f"{one.name} had worked, then {_VERBS[one.symptom]}, and {ending}"
             if cause := _script_cause(case, one):
                 kind, text = OPEN_OUTAGE, f"{text}, but {cause.omission.value}"
-        yield Observation(kind, one.name, text, _ns(one.begin_s), _ns(one.end_s))
+        yield Observation(kind, one.name, text, _ns(min(one.first_s, one.last_s)), _ns(one.last_s))
 
 
 def _script_cause(case: "Case", incident: Incident) -> ScriptCause | None:
@@ -104,12 +110,10 @@ def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
     outages: list[tuple[float, float, ScriptCause | None]] = []
     for impact in case.impacts:
         for outage in impact.outages.values():
-            took_s = outage.longest_s if impact.fault.kind in IN_TURN else outage.end_s - impact.begin_s
-            outages.append((impact.begin_s, took_s if outage.has_ended else math.inf, outage.script_cause))
-    for incident in case.unplanned_outages:
-        if not incident.is_doubtful:
-            took_s = incident.length_s if incident.has_ended else math.inf
-            outages.append((incident.begin_s, took_s, _script_cause(case, incident)))
+            took_s = outage.at_least_s if impact.fault.kind in IN_TURN else outage.last_s - impact.begin_s
+            outages.append((impact.begin_s, took_s, outage.script_cause))
+    unplanned = (incident for incident in case.unplanned_outages if not incident.is_doubtful)
+    outages += [(incident.begin_s, incident.at_least_s, _script_cause(case, incident)) for incident in unplanned]
     if not all(holds(cause.since_s - begin_s if cause else took_s) for begin_s, took_s, cause in outages):
         return ""
     return next((cause.omission.value for _, _, cause in outages if cause), "")
@@ -124,6 +128,7 @@ def rows(case: "Case", incidents: Sequence[Incident]) -> list[dict[str, Any]]:
             "symptom": one.symptom,
             "from_s": round(max(0.0, case.seconds(_ns(one.begin_s))), 3),
             "to_s": round(case.seconds(_ns(one.end_s)), 3),
+            "at_least_s": round(one.at_least_s, 3),
             "has_ended": one.has_ended,
             "is_doubtful": one.is_doubtful,
         }
@@ -137,18 +142,22 @@ def summary(incidents: Sequence[Incident]) -> str:
     worst = max(incidents, key=_severity)
     if worst.is_doubtful:
         return f"{worst.name} {_without_success(worst)} for up to {worst.length_s:.0f} s"
+    if worst.symptom == IDLE:
+        return f"a stream of {worst.name} was stalled or idle for the last {worst.length_s:.0f} s"
     if not worst.has_ended:
-        return f"an unplanned outage of {worst.name} had not ended after {worst.length_s:.0f} s"
+        return f"an unplanned outage of {worst.name} had not ended after {worst.at_least_s:.0f} s"
     names = len({one.name for one in incidents if not one.is_doubtful})
     others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
-    return f"longest unplanned outage up to {worst.length_s:.0f} s ({worst.name}{others})"
+    return f"longest unplanned outage {length_text(worst.at_least_s, worst.length_s)} ({worst.name}{others})"
 
 
 class Recovery(NamedTuple):
-    """The longest recovery time of a run. `remark` says why `seconds` is None, or how exact it is."""
+    """The bounds of the longest recovery time. `remark` says why `seconds` is None, or how exact it is."""
 
     seconds: float | None
     remark: str = ""
+    #: None if the run had nothing to measure.
+    at_least_s: float | None = None
 
 
 class Doubt(NamedTuple):
@@ -162,21 +171,30 @@ def recovery_of(case: "Case") -> Recovery:
     """Return the longest time that any request name needed after a fault, or that an unplanned outage lasted."""
     impacts = case.impacts
     outages = [one for one in case.unplanned_outages if not one.is_doubtful]
-    unrecovered = [name for impact in impacts for name in impact.unrecovered]
-    if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
-        return Recovery(None, f": {unrecovered[0]} had not recovered when the load ended")
-    times = [seconds for impact in impacts if (seconds := impact.recovery_s) is not None]
     has_worked = case.latency is not None and case.latency.outcomes()[0] > 0
     misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)
-    if len(times) < len(impacts) or not has_worked or (misses_faults and not outages):
+    if not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
-    unplanned_s = max((one.length_s for one in outages), default=0.0)
-    if unplanned_s > max(times, default=0.0):
-        return Recovery(round(unplanned_s, 4), " (an unplanned outage, overestimated by up to 2 s)")
-    if not times:
-        return Recovery(0.0, " (no fault, and no outage was found; one under 2 s can go unnoticed)")
-    is_exact = all(impact.is_exact for impact in impacts)
-    return Recovery(max(times), "" if is_exact else " (overestimated by up to a second)")
+    least_s = max([0.0, *(impact.recovery_at_least_s for impact in impacts), *(one.at_least_s for one in outages)])
+    unrecovered = [name for impact in impacts for name in impact.unrecovered]
+    if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
+        return Recovery(None, f": {unrecovered[0]} had not recovered when the load ended", least_s)
+    planned_s = max(map(_at_most_s, impacts), default=0.0)
+    most_s = max([planned_s, *(one.length_s for one in outages)])
+    if most_s == math.inf:
+        return Recovery(None, " was not measured", least_s)
+    if not impacts and not outages:
+        return Recovery(0.0, " (no fault, and no outage was found; one under a second can go unnoticed)", 0.0)
+    remarks = ["an unplanned outage"] * (most_s > planned_s)
+    remarks += [f"at most; at least {least_s:.2f} s"] * (most_s - least_s > PRECISE_S)
+    return Recovery(round(most_s, 4), f" ({', '.join(remarks)})" if remarks else "", min(least_s, round(most_s, 4)))
+
+
+def _at_most_s(impact: Impact) -> float:
+    """If nobody asked during a fault, the first response after it still bounds the recovery."""
+    if impact.is_untested:
+        return impact.resumed_s - impact.begin_s
+    return math.inf if impact.recovery_s is None else impact.recovery_s
 
 
 def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
@@ -189,9 +207,8 @@ def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
                 yield Doubt(math.inf, f"{one.name} failed, and no later request shows a recovery")
         elif one.is_doubtful or (one.is_suspicion and one.name not in settled):
             verb = _without_success(one) if one.is_doubtful else _VERBS[one.symptom]
-            yield Doubt(
-                one.length_s, f"{one.name} {verb} for up to {one.length_s:.0f} s, which may have been an outage"
-            )
+            text = f"{one.name} {verb} for up to {one.length_s:.0f} s, which may have been an outage"
+            yield Doubt(math.inf if one.is_doubtful and not one.has_ended else one.length_s, text)
 
 
 def _without_success(incident: Incident) -> str:

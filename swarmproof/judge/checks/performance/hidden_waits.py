@@ -55,7 +55,7 @@ def why_undecided(case: Measured, limit: Limit) -> str:
         # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
         wanted = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
     # The request that such a user waits for has no name yet; it is not one of our own clients'.
-    if store.evidence.blocked and (not wanted or wanted in store.evidence.heard):
+    if store.evidence.longest_blocked_s and (not wanted or wanted in store.evidence.heard):
         # The waits are lower bounds, but one that is far below the limit is an ordinary slow request.
         longest_s = store.evidence.longest_blocked_s
         if longest_s + BLOCKED_AFTER_S > limit.value:

@@ -117,12 +117,8 @@ def check(case: "Case") -> Check:
 
 def _why_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
     """Return why a limit is neither passed nor missed, whatever its measured value says; "" if it is decided."""
-    if holds and limit.metric == RECOVERY:
-        return _why_recovery_is_unknown(case, limit)
-    if limit.metric == RECOVERY and limit.is_upper:
-        from swarmproof.judge.checks.availability.outages import why_script_may_miss
-
-        return why_script_may_miss(case, limit.holds)
+    if limit.metric == RECOVERY:
+        return _why_recovery_is_unknown(case, limit, holds=holds)
     if holds and (why := why_merged(limit.operation)):
         return why
     samples = _samples(case, limit)
@@ -159,7 +155,11 @@ def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, s
         memory = evaluate_memory(case, limit)
         return memory.peak_bytes, bool(memory.holds), memory.text
     measured, holds, text = _evaluate(case, limit)
-    why = _why_recovery_is_unknown(case, limit) if holds and limit.metric == RECOVERY else why_merged(limit.operation)
+    why = (
+        _why_recovery_is_unknown(case, limit, holds=True)
+        if holds and limit.metric == RECOVERY
+        else why_merged(limit.operation)
+    )
     if holds and why:
         return None, False, f"{limit.left} is unknown: {why}"
     return measured, holds, text
@@ -248,17 +248,26 @@ def _recovery(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     """Evaluate a limit on the longest recovery time, after a fault or from an unplanned outage."""
     from swarmproof.judge.checks.availability.outages import recovery_of  # a load that has thresholds does not need it
 
-    seconds, remark = recovery_of(case)
+    seconds, remark, _ = recovery_of(case)
     if seconds is None:
         return None, False, limit.left + remark
     return seconds, limit.holds(seconds), limit.show(seconds) + remark
 
 
-def _why_recovery_is_unknown(case: "Case", limit: Limit) -> str:
-    """Describe the longest sign of an outage that was not measured and could miss this limit; "" without one."""
-    from swarmproof.judge.checks.availability.outages import doubts_of
+def _why_recovery_is_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
+    """A limit is decided only if both bounds of the recovery time agree, and no unmeasured outage could miss it."""
+    from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, why_script_may_miss
     from swarmproof.judge.observations.accounting import Accounting
 
+    if not holds and limit.is_upper and (omission := why_script_may_miss(case, limit.holds)):
+        return omission
+    at_most_s, _, at_least_s = recovery_of(case)
+    if at_least_s is not None and limit.holds(at_least_s) != holds:
+        if at_most_s is None:
+            return f"it took at least {at_least_s:.2f} s, and no later request shows when it was complete"
+        return f"it took between {at_least_s:.2f} and {at_most_s:.2f} s, and no request in between shows more"
+    if not holds:
+        return ""
     named = {one.subject for one in Accounting(case).tolerances if one.subject}
     doubt = max(doubts_of(case, named | limited_failures(case)), default=None)
     return doubt.text if doubt and limit.sign in ("<", "<=") and not limit.holds(doubt.seconds) else ""

@@ -46,7 +46,7 @@ class LiveCharts:
     def outage_rows(
         self, faults: Sequence[FaultRecord], facts: Mapping[str, Any], until_s: int | None
     ) -> dict[int, dict[str, str]]:
-        """Return the outage periods so far by fault id, as outages.csv will have them, but in whole seconds."""
+        """Return the outage periods so far by fault id, as outages.csv will have them."""
         self._find_outages(faults, facts, until_s)
         return self._rows
 
@@ -63,7 +63,7 @@ class LiveCharts:
         if inputs != self._rows_of and time.monotonic() >= self._rows_fresh_until:
             self._rows_of, self._rows_fresh_until, began = inputs, float("inf"), time.process_time()
             try:
-                incidents = incidents_of(self.store, facts, until_s, self._pause)
+                incidents = incidents_of(self.store, facts, until_s, self._pause, faults)
                 impacts = impacts_of(faults, self.store, facts, end_s=until_s, pause=self._pause, incidents=incidents)
             finally:
                 self._rows_fresh_until = time.monotonic() + (time.process_time() - began) / _MAX_SHARE

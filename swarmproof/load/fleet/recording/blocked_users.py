@@ -31,6 +31,8 @@ from swarmproof.records.tracking.stream_life import open_streams
 
 #: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
 THINKING_FROM_S: Final = 1.0
+#: The modules in which greenlets wait for each other, and not for a socket.
+_SYNCHRONIZATION: Final = frozenset({"queue", "threading", "gevent.thread", "gevent.lock"})
 
 
 def note_activity(now_ns: int) -> None:
@@ -45,6 +47,7 @@ class _Wait:
     place: str
     since_ns: int
     seen_ns: int
+    is_of_script: bool
 
 
 class BlockedUsers:
@@ -105,7 +108,10 @@ class BlockedUsers:
         if wait is None or wait.task is not frames[-1] or reported_ns > wait.since_ns:
             frame = next(filter(is_users, frames), frames[-1])
             place = f"{frames[-1].f_code.co_qualname} ({Path(frame.f_code.co_filename).name}:{frame.f_lineno})"
-            wait = _Wait(frames[-1], place, now_ns, now_ns)
+            is_of_script = all(
+                inner.f_globals.get("__name__") in _SYNCHRONIZATION for inner in frames[: frames.index(frame)]
+            )
+            wait = _Wait(frames[-1], place, now_ns, now_ns, is_of_script)
         wait.seen_ns = now_ns
         self._waits[greenlet] = wait
 
@@ -114,6 +120,8 @@ class BlockedUsers:
         waited_s = (wait.seen_ns - wait.since_ns) / 1e9
         if waited_s >= BLOCKED_AFTER_S and getattr(greenlet, "reported_ns", 0) <= wait.since_ns:
             recorder.evidence.add_blocked(wait.place, 1, waited_s)
+            if wait.is_of_script and wait.place in recorder.evidence.blocked:
+                recorder.evidence.waits_of_script.add(wait.place)
 
 
 def _untracked_call(frame: FrameType | None) -> list[FrameType]:

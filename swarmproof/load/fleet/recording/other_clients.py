@@ -10,7 +10,9 @@ from typing import Any, Final
 
 from gevent import GreenletExit, get_hub, getcurrent
 from locust import FastHttpUser
+from locust.contrib.fasthttp import ErrorResponse
 from locust.runners import MasterRunner
+from requests import Response
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.blocked_users import note_activity
@@ -21,7 +23,7 @@ from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported,
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
-from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.records.tracking.lineage import note_failure
@@ -36,6 +38,8 @@ _MAX_EVENT_DELAY_NS: Final = 60_000_000_000
 #: may have wrapped the method.
 _RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray", "fail_afterwards"})
 _CALLERS_SEARCHED: Final = 4
+#: What Locust's HTTP clients return, with the status 0, if no response came.
+_MAY_LACK_A_STATUS: Final = (Response, ErrorResponse)
 
 
 def note_ignored_http2(user_classes: Iterable[type]) -> None:
@@ -89,7 +93,10 @@ class OthersRequests:
             recorder.evidence.refused[shortage] += 1
         if not exception and response is not None and was_diverted(url or name, response):
             recorder.evidence.count_diversion(operation)
-        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), FAILED if exception else OK)
+        outcome = FAILED if exception else OK
+        if not exception and isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code:
+            outcome = NO_RESPONSE
+        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), outcome)
 
 
 class LoggedRequests:

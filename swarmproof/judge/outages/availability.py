@@ -1,0 +1,248 @@
+"""When the requests of a name succeeded, failed and waited. Times are seconds of the monotonic clock."""
+
+import math
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.judge.outages import old_seconds
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts, Timeline
+from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Burst, Ending
+from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+
+GAP_S: Final = GAP_NS / NS_PER_S
+#: A request has stalled when it takes this long, and `STALL_FACTOR` times its usual p99.
+STALLED_S: Final = WAIT_NS / NS_PER_S
+#: A shorter wait is no hang, unless a fault has just begun.
+HANGS_S: Final = 1.0
+#: Within a burst, the next success is taken to come after at most so many of its mean intervals.
+_INTERVALS: Final = 5
+#: The resolution of recorded times.
+_TICK_S: Final = 1e-6
+
+
+class Failures(NamedTuple):
+    """A burst of failed requests. Timeouts are dated when they were sent: giving up says nothing about the server."""
+
+    first_s: float
+    last_s: float
+    requests: float
+    #: When the last of them was sent.
+    sent_s: float
+    is_timeout: bool = False
+
+
+class Wait(NamedTuple):
+    """Stalled requests, and the part of their wait in which nothing succeeded and a response was overdue."""
+
+    first_s: float
+    last_s: float
+    requests: float
+    sent_s: float
+    took_s: float
+    ending: int
+
+    @property
+    def ended_s(self) -> float:
+        """When they were answered or given up."""
+        return self.sent_s + self.took_s
+
+
+class Successes:
+    """The times of successes, as bursts that do not overlap."""
+
+    def __init__(self, bursts: list[tuple[float, float, float]]) -> None:
+        """Each burst is its first and last time, and a count that is negative for withdrawn successes."""
+        bursts = [burst for burst in _coalesced(bursts) if burst[2] > 0]
+        self.firsts, self.lasts, self.counts = ([burst[column] for burst in bursts] for column in range(3))
+        self._totals = [0.0, *accumulate(self.counts)]
+
+    def before(self, at_s: float, nth: int = 1) -> float:
+        """Return the time of the `nth` last success before a moment; minus infinity without one."""
+        place = bisect_left(self.firsts, at_s) - 1
+        if place < 0:
+            return -math.inf
+        is_inside = at_s <= self.lasts[place]
+        found_s = max(self.firsts[place], at_s - self._step_s(place)) if is_inside else self.lasts[place]
+        return found_s if nth == 1 else min(found_s, self._time_of(self._until(at_s) - nth + 1))
+
+    def after(self, at_s: float, nth: int = 1) -> float:
+        """Return the time of the `nth` success from a moment on; infinity without one."""
+        place = bisect_left(self.lasts, at_s)
+        if place == len(self.lasts):
+            return math.inf
+        is_inside = at_s > self.firsts[place]
+        found_s = min(self.lasts[place], at_s + self._step_s(place)) if is_inside else self.firsts[place]
+        return found_s if nth == 1 else max(found_s, self._time_of(self._until(at_s) + nth))
+
+    def between(self, begin_s: float, end_s: float) -> float:
+        """Estimate the number of successes in a period. It is 0 only if there was none."""
+        return max(self._until(end_s) - self._until(begin_s), 0.0)
+
+    def _until(self, at_s: float) -> float:
+        place = bisect_left(self.lasts, at_s)
+        if place == len(self.lasts) or at_s <= self.firsts[place]:
+            return self._totals[place]
+        share = (at_s - self.firsts[place]) / (self.lasts[place] - self.firsts[place])
+        return self._totals[place] + share * self.counts[place]
+
+    def _time_of(self, number: float) -> float:
+        if not 0 < number <= self._totals[-1]:
+            return math.inf if number > 0 else -math.inf
+        place = bisect_left(self._totals, number) - 1
+        share = (number - self._totals[place]) / self.counts[place]
+        return self.firsts[place] + share * (self.lasts[place] - self.firsts[place])
+
+    def _step_s(self, place: int) -> float:
+        return min(GAP_S, _INTERVALS * (self.lasts[place] - self.firsts[place]) / self.counts[place])
+
+
+def _coalesced(bursts: list[tuple[float, float, float]]) -> list[tuple[float, float, float]]:
+    """Join the bursts that overlap or nearly touch, within each second."""
+    found: list[tuple[float, float, float]] = []
+    for first_s, last_s, count in sorted(bursts):
+        begin_s, end_s, earlier = found[-1] if found else (-1.0, -math.inf, 0.0)
+        if last_s <= end_s or (first_s <= end_s + GAP_S / 2 and int(first_s) <= int(begin_s)):
+            found[-1] = begin_s, max(end_s, last_s), earlier + count
+        else:
+            found.append((max(first_s, end_s), last_s, count))
+    return found
+
+
+class Availability(Timeline):
+    """A timeline with the `successes`, `failures` and `waits` of its requests. It knows nothing about faults.
+
+    The seconds before `usual_until` show what is usual; by default, the first two with a success do.
+    """
+
+    def __init__(
+        self,
+        latency: LatencyStore,
+        names: Sequence[str],
+        end_s: float,
+        *,
+        usual_until: int | None = None,
+        history: UserHistory | None = None,
+        pause: Callable[[], None] = lambda: None,
+    ) -> None:
+        super().__init__(latency, names, history=history, end_s=end_s, pause=pause)
+        #: By how much every time can be wrong.
+        self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
+        successes, others = self._read(names)
+        self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
+        usual, overall = self.histogram(None, self.usual_until), self.histogram(None, None)
+        #: The time in which a response usually comes, and the least that it takes.
+        self.usual_s = usual.percentile_us(99) / US_PER_S
+        if usual_until is None:  # the first responses may be those that hung
+            self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, overall.percentile_us(50) / US_PER_S))
+        self.quickest_s = min(usual.min_us / US_PER_S, self.usual_s)
+        stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
+        others = [burst for burst in others if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)]
+        self.failures = sorted(self._failures(burst, stalled_s) for burst in others if burst.ending != Ending.SUCCEEDED)
+        stalled = [burst for burst in others if _took_s(burst) > stalled_s]
+        self.successes = Successes(successes)
+        if flowing := list(self._flowing(stalled)):
+            self.successes = Successes(successes + flowing)
+        self.waits = sorted({wait for burst in stalled for wait in self._waits(burst) if wait.took_s > stalled_s})
+        seconds: dict[int, list[float]] = defaultdict(lambda: [0.0, 0.0])
+        for first_s, count in zip(self.successes.firsts, self.successes.counts, strict=True):
+            seconds[int(min(first_s, end_s))][0] += count
+        for failures in self.failures:
+            seconds[int(min(failures.first_s, end_s))][1] += failures.requests
+        self._counts = {at_s: Counts(round(ok), round(failed)) for at_s, (ok, failed) in sorted(seconds.items())}
+        self._active = list(self._counts)
+        #: The seconds with a success, in order.
+        self.good = [at_s for at_s, counts in self._counts.items() if counts.ok]
+        self.usual = self.counts(self.good[0], self.usual_until) if self.good else Counts(0, 0)
+
+    def at(self, at_s: int) -> Counts:
+        """Count the successes and failures of one second."""
+        return self._counts.get(at_s) or Counts(0, 0)
+
+    def counts(self, first: int, stop: int) -> Counts:
+        """Count the successes and failures of these seconds."""
+        seconds = [self._counts[at_s] for at_s in self.active(first, stop)]
+        return Counts(sum(counts.ok for counts in seconds), sum(counts.failed for counts in seconds))
+
+    def active(self, first: int, stop: int) -> list[int]:
+        """Return those of these seconds that have a success or a failure."""
+        return self._active[bisect_left(self._active, first) : bisect_left(self._active, stop)]
+
+    def median_s(self, first: int, stop: int) -> float:
+        """Return the median service time of these seconds, or 0 unless most requests succeeded."""
+        ok, failed = self.counts(first, stop)
+        return self.histogram(first, stop, SERVICE).percentile_us(50) / US_PER_S if ok > failed else 0.0
+
+    def failures_in(self, begin_s: float, end_s: float) -> list[Failures]:
+        """Return the failures that began in this period."""
+        return self.failures[bisect_left(self.failures, (begin_s,)) : bisect_left(self.failures, (end_s,))]
+
+    def waits_in(self, begin_s: float, end_s: float) -> list[Wait]:
+        """Return the waits that began in this period."""
+        return self.waits[bisect_left(self.waits, (begin_s,)) : bisect_left(self.waits, (end_s,))]
+
+    def _read(self, names: Sequence[str]) -> tuple[list[tuple[float, float, float]], list[Burst]]:
+        """Return the successes, and the bursts that failed or were slow."""
+        latency, requests = self.latency, set(self._requests)
+        successes: list[tuple[float, float, float]] = []
+        others: list[Burst] = []
+        coalesced = 0
+        for name in names:
+            self._pause()
+            is_exact = latency.has_bursts
+            bursts = list(latency.bursts(name) if is_exact else old_seconds.bursts_of(latency, name, self.history))
+            failed = [burst for burst in bursts if burst.ending in (Ending.FAILED, Ending.NO_RESPONSE)]
+            others += failed
+            # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
+            failing = {int(burst.first_ended_s) for burst in failed} if latency.histogram(name).total else set()
+            for burst in bursts if name in requests else ():
+                ending, count, first_s, last_s, first_sent_s, _ = burst
+                if ending == Ending.SUCCEEDED or (ending == Ending.UNTIMED and int(first_s) not in failing):
+                    successes.append((first_s, last_s, count))
+                elif ending == Ending.WITHDRAWN:
+                    successes.append((first_s, last_s, -count))
+                if first_sent_s < first_s and ending in (Ending.SUCCEEDED, Ending.ABANDONED):
+                    others.append(burst)
+            if len(successes) > 2 * coalesced:  # keeps many names together as small as one
+                coalesced = len(successes := _coalesced(successes))
+        return sorted(successes), others
+
+    def _was_overdue(self, burst: Burst, stalled_s: float) -> bool:
+        """Whether requests had waited for longer than replies take when their users were stopped."""
+        seconds = range(int(burst.first_ended_s) - 1, int(burst.last_ended_s) + 2)
+        return _took_s(burst) > max(stalled_s, HANGS_S) and any(
+            self.latency.abandoned_in(name or "", at_s) for name in self._requests for at_s in seconds
+        )
+
+    def _failures(self, burst: Burst, stalled_s: float) -> Failures:
+        if _took_s(burst) <= stalled_s:
+            return Failures(burst.first_ended_s, burst.last_ended_s, burst.requests, burst.last_sent_s)
+        first_s = min(max(burst.first_sent_s + self.usual_s, self.usual_until), burst.first_ended_s)
+        return Failures(first_s, max(first_s, burst.last_sent_s), burst.requests, burst.last_sent_s, is_timeout=True)
+
+    def _waits(self, burst: Burst) -> Iterator[Wait]:
+        for sent_s, ended_s in ((burst.first_sent_s, burst.first_ended_s), (burst.last_sent_s, burst.last_ended_s)):
+            # Responses that were already on their way do not show that the server still worked.
+            overdue_s = min(sent_s + max(GAP_S, self.usual_s) + 2 * self.blur_s, ended_s)
+            first_s = max(sent_s + self.usual_s, self.successes.before(overdue_s) + _TICK_S)
+            last_s = min(ended_s, self.successes.after(overdue_s) - self.usual_s)
+            yield Wait(first_s, max(first_s, last_s), burst.requests, sent_s, ended_s - sent_s, burst.ending)
+
+    def _flowing(self, stalled: Sequence[Burst]) -> Iterator[tuple[float, float, float]]:
+        """Yield a success for each second in which only streams got data, unless new requests failed or hung."""
+        streams = self.latency.evidence.streams
+        seconds = {at_s for name in self._requests for at_s in streams.flowing_seconds(name) if at_s <= self.end_s}
+        for burst in stalled if seconds else ():
+            seconds.difference_update(range(int(burst.first_sent_s), int(burst.last_ended_s) + 1))
+        for at_s in seconds:
+            worked_s = self.successes.before(at_s + 1)
+            if worked_s < at_s and not self.failures_in(worked_s, at_s + 1):
+                yield at_s, at_s, 1
+
+
+def _took_s(burst: Burst) -> float:
+    return max(burst.first_ended_s - burst.first_sent_s, burst.last_ended_s - burst.last_sent_s)

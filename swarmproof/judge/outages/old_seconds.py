@@ -1,0 +1,54 @@
+"""Bursts of requests for the runs of releases up to 0.2.0, which recorded only histograms by the second."""
+
+from collections.abc import Iterator
+from typing import Final
+
+import numpy as np
+
+from swarmproof.core.units import NS_PER_US, US_PER_S
+from swarmproof.judge.outages.history import UserHistory
+from swarmproof.records.measurements.bursts import WAIT_NS, Burst, Bursts, Ending, from_bytes, to_bytes
+from swarmproof.records.measurements.histogram import lowest_equivalent_us
+from swarmproof.records.measurements.latency import OK, RESPONSE, SERVICE, LatencyStore
+
+#: Requests are put in the middle of their second, so their times can be wrong by this much.
+BLUR_S: Final = 0.5
+#: Puts the failures of a second before or after its successes.
+_NUDGE_S: Final = 1e-5
+
+
+def bursts_of(latency: LatencyStore, name: str, history: UserHistory | None) -> Iterator[Burst]:
+    """Yield the bursts of one name. A history that covers the name supplies exact times."""
+    end_s = latency.span().end_s
+    seconds = {at_s: (longest_us, outcomes) for at_s, longest_us, outcomes in latency.counts_by_second(name)}
+    good = {at_s for at_s, (_, outcomes) in seconds.items() if outcomes[OK] > 0}
+    has_untimed, was_failing = latency.untimed(name) > 0, False
+    for at_s, (longest_us, (ok, failed, unknown, _)) in seconds.items():
+        abandoned = latency.abandoned_in(name, at_s)
+        untimed = latency.untimed(name, at_s, at_s + 1) if has_untimed else 0
+        middle_s = at_s + BLUR_S
+        failed_s = middle_s + (-_NUDGE_S if was_failing and at_s + 1 in good else _NUDGE_S)
+        was_failing, slower = failed + unknown > 0 or ok <= 0, 0
+        # Histograms do not say which requests were the slow ones. They are taken to be in this order.
+        for ending, count, ended_s in (
+            (Ending.ABANDONED, abandoned, latency.stopped_s(at_s, end_s)),
+            (Ending.FAILED, failed + unknown - abandoned, failed_s),
+            (Ending.SUCCEEDED, ok - untimed, middle_s),
+            (Ending.UNTIMED, untimed, middle_s),
+        ):
+            if count <= 0:
+                continue
+            took_ns = np.zeros(count, np.int64)
+            if longest_us * NS_PER_US >= WAIT_NS:
+                times = latency.histogram(name, SERVICE if ending is Ending.FAILED else RESPONSE, at_s, at_s + 1)
+                took_us = np.repeat(lowest_equivalent_us(times.indices), times.counts)[::-1][slower : slower + count]
+                took_ns[: len(took_us)] = took_us * NS_PER_US
+            slower += count
+            ended_ns = np.full(count, round(ended_s * US_PER_S) * NS_PER_US)
+            if history is not None and ending in (Ending.SUCCEEDED, Ending.FAILED):
+                exact = history.ended_in(name, at_s, is_ok=ending is Ending.SUCCEEDED)
+                took_ns, ended_ns = exact if len(exact[0]) else (took_ns, ended_ns)
+            bursts = Bursts()
+            bursts.add_many(ending, took_ns, ended_ns)
+            for burst in from_bytes(to_bytes(bursts.pack(at_s), at_s)):  # a history mixes several names
+                yield burst._replace(requests=burst.requests * count / len(ended_ns))
