@@ -9,12 +9,10 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import RequestFailure, ServerError
-from swarmproof.load.recording.requests import ends_a_user
 from swarmproof.protocols.calls.messages import error_reply
 from swarmproof.protocols.calls.socket_io import SocketIOCodec, event_name
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.host import Host
-from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.rpc.credentials import read_credentials
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import RpcClient, RpcUser
@@ -92,15 +90,7 @@ class SocketIOClient(RpcClient):
             has_code = "code" in payload
             reported = {"code": reported, "message": reported if has_code else ""} | payload
         error = error_reply(None, reported)
-        failure = ServerError(error.message, error.code, payload)
-        try:
-            self.user.check(sent, payload)  # it can classify an error, but cannot make it a violation
-        except ServerError as declared:
-            return declared
-        except Exception as raised:
-            if ends_a_user(raised):
-                raise
-            failure.is_refusal = isinstance(raised, NotDone)
+        failure, _ = self._classify_error(ServerError(error.message, error.code, payload), sent, payload)
         return failure
 
 

@@ -33,20 +33,17 @@ from swarmproof.load.client import Client
 from swarmproof.load.connections.request_ids import json_request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.check_answers import error_in
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import (
     RequestFailure,
     ServerError,
 )
-from swarmproof.load.recording.requests import ends_a_user
 from swarmproof.protocols.calls.json_rpc import error_object_in
 from swarmproof.protocols.calls.messages import UNREADABLE, ErrorReply, Push, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.tracking.call_log import OBSERVERS
-from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
 #: The ids of subscriptions: 1, 2, 3. Those of requests are spread over 2**53 numbers.
@@ -183,16 +180,9 @@ class WebSocketMessagesClient(CallClient):
     def _check_error(self, name: str, sent: Any, received: str | bytes, error: ErrorReply) -> RequestFailure:
         """An error is no violation, whatever `check` makes of it."""
         failure = _ErrorObject(error.message, error.code, error.payload)
-        try:
-            if error_in(self.user.check(sent, received)):
-                return failure
-        except ServerError as declared:
-            return declared
-        except Exception as raised:  # usually it has looked for the result
-            if ends_a_user(raised):
-                raise
-            failure.is_refusal = isinstance(raised, NotDone)
-            return failure
+        classified, is_accepted = self._classify_error(failure, sent, received)
+        if not is_accepted:
+            return classified
         failure.reply = received
         # Before `allow_errors`, a script tested an error with a request of its own whose `check` accepts it.
         needs_result = name in self._with_results or self.connector.is_direct or getcurrent() in OBSERVERS

@@ -21,7 +21,7 @@ from swarmproof.load.recording.failures import (
     ServerError,
     UnexpectedResult,
 )
-from swarmproof.load.recording.requests import Recording
+from swarmproof.load.recording.requests import Recording, ends_a_user
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import PAYLOAD
@@ -106,6 +106,18 @@ class CallClient(Client):
         except (ServerError, NotDone) as error:
             return _declared(error)
         return self._violation(PAYLOAD, name, self._example(sent), as_bytes(received), wrong) if wrong else None
+
+    def _classify_error(self, failure: ServerError, sent: Any, received: Any) -> tuple[ServerError, bool]:
+        """Return an error as `check` classifies it, and whether that accepts it. It never becomes a violation."""
+        try:
+            return failure, not error_in(self.user.check(sent, received))
+        except ServerError as declared:
+            return declared, False
+        except Exception as raised:  # usually it has looked for the result
+            if ends_a_user(raised):
+                raise
+            failure.is_refusal = isinstance(raised, NotDone)
+            return failure, False
 
     def _example(self, sent: Any) -> bytes:
         """Return what a violation records of its request. Parameters may be credentials."""
