@@ -131,13 +131,13 @@ class FastHttpSession(SessionState):
         log = None
         if LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING):
             log = log_for(method)
-            if not others.pop(_OBSERVED, False) and (log or INTERCEPTORS):
+            if (INTERCEPTORS or (log and catch_response)) and not others.pop(_OBSERVED, False):
                 given = dict(
                     others, method=method, url=url, name=name, data=data, catch_response=catch_response, stream=stream,
                     headers=headers, auth=auth, json=json, allow_redirects=allow_redirects, context=context,
                     params=params, files=files, expect=expect, max_redirects=max_redirects, max_retries=max_retries,
                 )  # fmt: skip
-                return observe_call(self, given, partial(_REQUEST, self, **given, **{_OBSERVED: True}))
+                return observe_call(self, given, partial(_REQUEST, self, **given | {_OBSERVED: True}))
         if others:
             refuse(others)
         if expect is not None and type(expect) is not int:
@@ -176,7 +176,7 @@ class FastHttpSession(SessionState):
                 if log is None:
                     outcome = connection.exchange(request_id, sent, call)
                 else:
-                    outcome = ObservedRequest(log, template, body).exchange(connection, request_id, sent, call)
+                    outcome = ObservedRequest(log, template, body, name).exchange(connection, request_id, sent, call)
             except RequestFailure as failure:
                 was_stale = isinstance(failure, ConnectionLost) and connection.was_used
                 outcome = None if was_stale and may_repeat(connection, template) else failure
@@ -223,7 +223,7 @@ class FastHttpSession(SessionState):
             trip.note(connection, connection.call, type(outcome) is Answer)
             if outcome is None and not isinstance(connection.call.error, NotTaken):
                 trip.resend_after_close(connection)
-        trip.streams = stream
+        trip.streams, trip.name = stream, name
         if allow_redirects:
             trip.redirects = self._max_redirects if max_redirects is None else max_redirects
         trip.retries = self._max_retries if max_retries is None else max_retries

@@ -90,7 +90,7 @@ class SocketIOClient(RpcClient):
             has_code = "code" in payload
             reported = {"code": reported, "message": reported if has_code else ""} | payload
         error = error_reply(None, reported)
-        failure, _ = self._classify_error(ServerError(error.message, error.code, payload), sent, payload)
+        failure, _ = self.classify_error(ServerError(error.message, error.code, payload), sent, payload)
         return failure
 
 

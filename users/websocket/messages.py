@@ -180,7 +180,7 @@ class WebSocketMessagesClient(CallClient):
     def _check_error(self, name: str, sent: Any, received: str | bytes, error: ErrorReply) -> RequestFailure:
         """An error is no violation, whatever `check` makes of it."""
         failure = _ErrorObject(error.message, error.code, error.payload)
-        classified, is_accepted = self._classify_error(failure, sent, received)
+        classified, is_accepted = self.classify_error(failure, sent, received)
         if not is_accepted:
             return classified
         failure.reply = received

@@ -107,7 +107,7 @@ class CallClient(Client):
             return _declared(error)
         return self._violation(PAYLOAD, name, self._example(sent), as_bytes(received), wrong) if wrong else None
 
-    def _classify_error(self, failure: ServerError, sent: Any, received: Any) -> tuple[ServerError, bool]:
+    def classify_error(self, failure: ServerError, sent: Any, received: Any) -> tuple[ServerError, bool]:
         """Return an error as `check` classifies it, and whether that accepts it. It never becomes a violation."""
         try:
             return failure, not error_in(self.user.check(sent, received))

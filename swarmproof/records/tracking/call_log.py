@@ -16,6 +16,7 @@ from greenlet import getcurrent
 from swarmproof.records.tracking.call_outcomes import (
     MAX_BODY_BYTES,
     READING,
+    REPEATING,
     Answer,
     CallOutcome,
     Decision,
@@ -70,6 +71,8 @@ class CallLog:
         #: Outside a block, only the latest.
         self.calls: list[CallOutcome] = []
         self.last: CallOutcome | None = None
+        #: Those whose 307 or 308 has not been followed yet.
+        self._redirected: list[CallOutcome] = []
         #: Locust's name for the request that a session is making.
         self.name = ""
         #: The `request` event that is being fired belongs to a known attempt.
@@ -85,22 +88,22 @@ class CallLog:
         self.calls.append(call)
         if not self.in_block:
             del self.calls[:-_HOPS_SEARCHED]
-        _publish(Moment.BEGUN, call)
+        if Moment.BEGUN in LISTENERS:
+            _publish(Moment.BEGUN, call)
         return call
 
-    def begin_http(self, method: str, url: str, *headers: object) -> CallOutcome:
+    def begin_http(self, method: str, url: str, *headers: object, name: str = "") -> CallOutcome:
         """Add an HTTP request. It is unanswered until stated otherwise."""
-        path, query = split_url(url)
-        method = method.upper()
-        call = CallOutcome(Kind.HTTP, method, path, self.name, monotonic_ns(), query, b"", method in READING)
-        latest = self.calls[-_HOPS_SEARCHED:]
-        for hop in latest:
-            if hop.location and hop.is_continued_by(call) and all(other.previous_hop is not hop for other in latest):
+        (path, query), method = split_url(url), method.upper()
+        call = CallOutcome(Kind.HTTP, method, path, name or self.name, monotonic_ns(), query, b"", method in READING)
+        for hop in self._redirected:
+            if hop.is_continued_by(call):
                 call.previous_hop = hop
+        if call.previous_hop:
+            self._redirected.remove(call.previous_hop)
         self.add(call)
-        self.add_part(call, url)
-        for header in headers:
-            self.add_part(call, header)
+        if self.in_block or LISTENERS.get(Moment.SENDING):
+            self.add_part(call, " ".join((url, *map(str, headers))))
         return call
 
     def add_part(self, call: CallOutcome, data: object, *, is_body: bool = False) -> None:
@@ -112,7 +115,7 @@ class CallLog:
         if is_body:
             call.request += data[: MAX_BODY_BYTES - len(call.request)]
         self.examine(call, data)
-        if Moment.SENDING in LISTENERS:
+        if LISTENERS.get(Moment.SENDING):
             call.latest_part = data
             _publish(Moment.SENDING, call)
             call.latest_part = b""
@@ -129,6 +132,8 @@ class CallLog:
         """Note the head of a response. It may follow an error in sending, if the server has answered early."""
         call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100, Answer.ERROR)
         call.delivery = Delivery.ANSWERED
+        if status in REPEATING and call not in self._redirected:
+            self._redirected = [*self._redirected[-_HOPS_SEARCHED:], call]
         self.end(call, Delivery.ANSWERED)
 
     def decide(self, call: CallOutcome, decision: Decision) -> None:

@@ -17,8 +17,8 @@ class ObservedRequest:
 
     __slots__ = ("_log", "_outcome")
 
-    def __init__(self, log: CallLog, template: Template, body: Body) -> None:
-        self._log, self._outcome = log, log.begin_http(template.method, template.url)
+    def __init__(self, log: CallLog, template: Template, body: Body, name: str) -> None:
+        self._log, self._outcome = log, log.begin_http(template.method, template.url, name=name)
         log.add_part(self._outcome, body.data, is_body=True)
 
     @property
@@ -28,16 +28,18 @@ class ObservedRequest:
     def exchange(self, connection: HttpConnection, request_id: Any, data: bytes, call: Call) -> Answer:
         """Send it, and return its response."""
         log, outcome = self._log, self._outcome
-        log.add_part(outcome, data[: data.find(b"\r\n\r\n")])
-        outcome.peer = peer_of(connection.sock)
+        if log.in_block:
+            log.examine(outcome, data)  # for its headers
+            outcome.peer = peer_of(connection.sock)
         try:
             answer: Answer = connection.exchange(request_id, data, call)
         except BaseException as error:
             self.fail(error)
             raise
+        log.end_http(outcome, answer.head.status, answer.head.location)
         if log.in_block:
             outcome.stream = answer.stream
-        log.end_http(outcome, answer.head.status, answer.head.location)
+            outcome.note_graphql_errors(lambda: answer.body)
         return answer
 
     def fail(self, error: BaseException) -> None:

@@ -51,6 +51,7 @@ class Trip:
         "first_byte_ns",
         "history",
         "last",
+        "name",
         "redirects",
         "request_id",
         "resends",
@@ -68,7 +69,7 @@ class Trip:
         self.retries = 0
         #: Why it was sent again, each time.
         self.resends: list[str] = []
-        self.streams = False
+        self.streams, self.name = False, ""
         self.call_ns = self.first_byte_ns = self.return_ns = 0
         self.request_id: Any = None
         self.connection: BaseConnection | None = None  # the last one
@@ -165,7 +166,7 @@ class RoundTrips:
         observed = None
         while True:
             if log is not None and (observed is None or observed.has_ended):
-                observed = ObservedRequest(log, template, body)
+                observed = ObservedRequest(log, template, body, trip.name)
             connection = connections.take()
             if trip.streams or is_head:
                 call: Call = HttpCall(is_head, trip.streams)

@@ -141,7 +141,7 @@ def _observe_urllib3() -> None:
 
 def _observe_geventhttpclient() -> None:
     """Used by Locust's FastHttpUser. It takes a socket from its pool each time that it sends a request."""
-    module = geventhttpclient.client
+    module: Any = geventhttpclient.client
     #: By greenlet, its log and what gives the record of its request's next attempt.
     sending: dict[Any, tuple[CallLog, Callable[[], CallOutcome]]] = {}
 

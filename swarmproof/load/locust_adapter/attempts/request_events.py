@@ -24,7 +24,7 @@ def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **
     if is_ours and method == GRPC:  # the channel has reported the call
         return
     log.drop_unobserved()
-    status, took_ms = getattr(details.get("response"), "status_code", None), details.get("response_time")
+    status, took_ms = getattr(details.get("response"), "status_code", None), details.get("response_time", 0)
     call = log.last if log.last and not log.last.is_reported else None
     if call is None or (status is None and call.request_type != method):
         is_timed = isinstance(took_ms, Real) and 0 <= float(took_ms) < _MAX_RESPONSE_MS

@@ -45,13 +45,15 @@ def _give_up(log: CallLog, socket_id: int) -> None:
 
 def _sent(log: CallLog, sock: Any, data: bytes) -> None:
     if request := _REQUEST.match(data):
-        _give_up(log, id(sock))
+        if log.on_wire:
+            _give_up(log, id(sock))
         method = request[1].decode()
         if method in READING and not log.in_block:
             return
         if method != "CONNECT" and not _UPGRADE.search(data):  # those open another protocol
             head, _, data = data.partition(b"\r\n\r\n")
-            log.on_wire[id(sock)] = log.begin_http(method, request[2].decode("latin-1"), head), b""
+            log.on_wire[id(sock)] = (call := log.begin_http(method, request[2].decode("latin-1"))), b""
+            log.add_part(call, head)
             if len(log.on_wire) > _MAX_WAITING:
                 _give_up(log, next(iter(log.on_wire)))
     if id(sock) in log.on_wire:

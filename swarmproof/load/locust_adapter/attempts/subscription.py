@@ -11,6 +11,9 @@ from swarmproof.load.locust_adapter.attempts.sockets import observe_sockets
 from swarmproof.load.locust_adapter.http_clients.in_flight import wrap_sessions
 from swarmproof.records.tracking.call_log import LISTENERS, Listener, Moment
 
+# At once: a listener that comes after our clients have been made would make them fire an event for each success.
+events.request.add_listener(on_request)
+
 
 def subscribe(listener: Listener, moment: Moment = Moment.ENDED) -> None:
     """Pass each attempt of this process that may write to `listener`, from now on. Idempotent."""
@@ -32,5 +35,4 @@ def _observe_locusts_clients() -> None:
     wrap_sessions()
     observe_locusts_libraries()
     observe_sockets()
-    events.request.add_listener(on_request)
     events.test_start.add_listener(lambda **_: observe_imported_clients())

@@ -29,14 +29,15 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     observe_unfinished_body,
     was_closed_while_idle,
 )
-from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, observing
+from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
 from swarmproof.load.locust_adapter.patches import wrap
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.call_log import LISTENERS
+from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
+from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.stream_life import leave_all, never_began
 
 #: A response time that the histograms would store as 0 means, like None, that the event was not timed.
@@ -112,7 +113,7 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
     observed = observing(request)
 
     def tracked(self: Any, method: Any, url: Any, *arguments: Any, **named: Any) -> Any:
-        send = observed if LISTENERS else request
+        send = observed if LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING) else request
         if not _is_tracking:
             return send(self, method, url, *arguments, **named)
         greenlet = getcurrent()

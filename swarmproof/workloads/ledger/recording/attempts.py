@@ -130,11 +130,11 @@ class Statuses(NamedTuple):
     def acknowledges(self, attempt: BlockAttempt) -> bool:
         if self.acknowledged_codes and attempt.code in self.acknowledged_codes:
             return True
-        if attempt.failed or (status := attempt.status) in self.refused:
+        if attempt.failed or (self.refused and attempt.status in self.refused):
             return False
-        if status in self.acknowledged:
+        if attempt.call.answer is Answer.REPLY and (attempt.call.code != 202 or self.is_asynchronous):
             return True
-        return attempt.call.answer is Answer.REPLY and (status != 202 or self.is_asynchronous)
+        return attempt.status in self.acknowledged
 
     def refuses(self, attempt: BlockAttempt) -> bool:
         return attempt.unsent or self.is_refusal(attempt)

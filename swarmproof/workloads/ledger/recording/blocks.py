@@ -93,7 +93,8 @@ class Block:
     """Collects the attempts of one write, from its creation until `close`."""
 
     def __init__(self, ref: str) -> None:
-        _subscribe()
+        if Moment.SENDING not in LISTENERS:
+            _subscribe()
         self.ref = ref
         forms = {ref} if ref.isascii() and ref.isalnum() else {ref, quote(ref), quote_plus(ref), json.dumps(ref)[1:-1]}
         self.forms = [form.encode() for form in forms] if len(ref) >= MIN_SEARCHED_LENGTH else []
@@ -115,6 +116,7 @@ class Block:
     def watch(self) -> None:
         """Have `note_stray` called if a greenlet that does not work for this block sends its ref."""
         WATCHED[self] = None
+        _subscribe()
         if len(WATCHED) > _MAX_WATCHED:
             WATCHED.pop(next(iter(WATCHED)), None)
 
@@ -148,7 +150,9 @@ class Block:
 
 def _find_strays(call: CallOutcome) -> None:
     """Notice a write that was handed to a greenlet, thread or older stream which does not work for its block."""
-    if WATCHED and call.kind in (Kind.HTTP, Kind.GRPC):  # other calls may be reads
+    if not WATCHED:  # the key stays, so clients keep reporting to blocks
+        LISTENERS[Moment.SENDING] = [other for other in LISTENERS[Moment.SENDING] if other is not _find_strays]
+    elif call.kind in (Kind.HTTP, Kind.GRPC):  # other calls may be reads
         for block in list(WATCHED):
             has_ref = any(form in call.latest_part for form in block.forms)
             if has_ref and all(attempt.call is not call for attempt in block.attempts):
@@ -156,8 +160,7 @@ def _find_strays(call: CallOutcome) -> None:
 
 
 def _subscribe(**_: Any) -> None:
-    if _find_strays not in LISTENERS.get(Moment.SENDING, ()):
-        subscribe(_find_strays, Moment.SENDING)
+    subscribe(_find_strays, Moment.SENDING)
 
 
 @functools.cache
