@@ -1,11 +1,12 @@
 """What a run's users did with more than single keys, as the judges of the models take it."""
 
+import struct
 from array import array
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, count, islice, repeat, tee
-from operator import sub
+from operator import getitem, sub
 from pkgutil import resolve_name
 from typing import Any, Final, NamedTuple
 
@@ -114,8 +115,8 @@ def _gathered(batches: Iterable[_Batch]) -> RunEvents:
         """The events of the first workload that can be packed. One pass can stream to only one consumer."""
         nonlocal chosen
         models, (_, whats, _, calls, returns, statuses, *_) = batch
-        call.fromlist(list(calls))
-        ret.fromlist([LARGEST if one is None else one for one in returns])
+        _extend(call, calls)
+        _extend(ret, [LARGEST if end is None else end for end in returns])
         rows = list(map(known.get, zip(models, whats, statuses, strict=True)))
         if None in rows:
             for place, (model, event) in enumerate(zip(models, batch.events(), strict=True)):
@@ -139,6 +140,14 @@ def _gathered(batches: Iterable[_Batch]) -> RunEvents:
     return RunEvents(activity, packed, others, chosen, in_ledger)
 
 
+def _extend(column: "array[int]", numbers: Sequence[int]) -> None:
+    """Like `extend`, but faster."""
+    try:
+        column.frombytes(struct.pack(f"{len(numbers)}q", *numbers))
+    except struct.error as error:
+        raise OverflowError(f"a time is no 64-bit integer: {error}") from error
+
+
 def _flags(model: str, event: Event) -> bytes:
     changes = _changes(model, event)
     return bytes((event.status == OK, changes, not changes or consumes(model, event.what), model == LEDGER))
@@ -156,10 +165,11 @@ def with_models(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int])
 
 def _batches(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[_Batch]:
     """Each event with the interval in which it surely took place, and each client with a number of its own."""
-    numbers: dict[tuple[str, int], int] = defaultdict(count(1).__next__)
+    next_number = count(1).__next__
+    numbers: dict[str, dict[int, int]] = defaultdict(lambda: defaultdict(next_number))
     for columns in _in_columns(events):
         process, client, model, what, key, value, call, ret, status, told, node, final, _, error = columns
-        client = list(map(numbers.__getitem__, zip(process, client, strict=True)))
+        client = list(map(getitem, map(numbers.__getitem__, process), client))
         if errors_ns:
             widths = list(map(errors_ns.get, process, repeat(0)))
             call = list(map(sub, call, widths))

@@ -65,6 +65,18 @@ def test_every_outcome_comes_back(tmp_path: Path) -> None:
     assert names_in([done, refused, unknown]) == {LIST_APPEND: ["k"], QUEUE: ["q"]}
 
 
+def test_short_and_long_forms_mean_the_same(tmp_path: Path) -> None:
+    run = RunDirectory.create(tmp_path, "run")
+    log = EventLog(run.events_dir / "w.msgpack", "w")
+    sent = [(f"q{number // 6}", number % 3 or None, number % 2 == 0) for number in range(1100)] * 2
+    for key, node, final in sent:
+        log.complete(log.invoke(1, QUEUE, "send", key, "a", node=node, final=final), OK, error="x")
+    log.close()
+    events = list(read_events(run))
+    assert [(event.key, event.node, event.final) for event in events] == sent
+    assert {(event.value, event.status, event.told, event.error) for event in events} == {("a", OK, False, "x")}
+
+
 def test_what_was_under_way_when_its_process_was_killed_is_unknown(tmp_path: Path) -> None:
     run = RunDirectory.create(tmp_path, "run")
     run.events_dir.mkdir()
@@ -95,6 +107,8 @@ def test_a_file_that_ends_early_is_read_up_to_there(cut: int, tmp_path_factory: 
         (b"\xc1", "damaged at byte"),
         (b"\x01", "damaged at byte"),
         (b"\x9a\x00\x09\x01\x05\xa1x\xc0\xc0\xc0\xc2\x01", "invalid invocation record"),
+        (msgpack.packb([2, 9, 1, 77, "a", 1]), "invalid invocation record"),
+        (msgpack.packb([4, 1, QUEUE, "send", "other", None, False]), "invalid subject record"),
     ],
 )
 def test_damage_is_one_sentence(damage: bytes, sentence: str, tmp_path: Path) -> None:
@@ -109,7 +123,7 @@ def test_damage_is_one_sentence(damage: bytes, sentence: str, tmp_path: Path) ->
 def test_a_file_of_another_kind_or_version_is_refused(tmp_path: Path) -> None:
     run = RunDirectory.create(tmp_path, "run")
     run.events_dir.mkdir()
-    for header, sentence in ((["x", 1, "w", 0, 0], "not a swarmproof history"), ([MAGIC, 2, "w", 0, 0], "format 2")):
+    for header, sentence in ((["x", 1, "w", 0, 0], "not a swarmproof history"), ([MAGIC, 3, "w", 0, 0], "format 3")):
         (run.events_dir / "w.msgpack").write_bytes(msgpack.packb(header))
         with pytest.raises(HistoryError, match=sentence):
             list(read_events(run))

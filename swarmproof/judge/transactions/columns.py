@@ -127,7 +127,7 @@ def without_gc() -> Iterator[None]:
         yield
     finally:
         if was_enabled:
-            if gc.get_count()[0] > _MANY_OBJECTS and not gc.get_freeze_count():
+            if gc.get_count()[0] > _MANY_OBJECTS:
                 gc.freeze()  # this pair moves them to the oldest generation without a pass
                 gc.unfreeze()
             gc.enable()

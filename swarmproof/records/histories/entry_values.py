@@ -19,7 +19,7 @@ Values = str
 #: The field of a value that is no mapping.
 WHOLE: Final = ""
 MAX_FIELDS: Final = 200
-_DIGEST_CHARS: Final = 16
+DIGEST_CHARS: Final = 16
 #: Of a longer value, only the size is shown.
 _MAX_LABEL_BYTES: Final = 40
 
@@ -65,14 +65,14 @@ def tokens_of(values: Values | None) -> list[str]:
 def token_of(value: object, field: str = WHOLE) -> str:
     """7, 7.0, "7" and b"7" are equal, and so are True and 1. Errors: TypeError."""
     if value is None:
-        return f"{'0' * _DIGEST_CHARS}null"
+        return f"{'0' * DIGEST_CHARS}null"
     plain = _plain(value)
     if isinstance(plain, bytes):
         data = plain
     else:
         text = plain if isinstance(plain, str) else json.dumps(plain, sort_keys=True, default=_bytes_as_text)
         data = text.encode("utf-8", "backslashreplace")
-    digest = hashlib.blake2b(data, digest_size=_DIGEST_CHARS // 2).hexdigest()
+    digest = hashlib.blake2b(data, digest_size=DIGEST_CHARS // 2).hexdigest()
     if not data or len(data) > _MAX_LABEL_BYTES:
         return f"{digest}{len(data)} bytes"
     text = data.decode("utf-8", "backslashreplace")
@@ -81,12 +81,12 @@ def token_of(value: object, field: str = WHOLE) -> str:
 
 
 def digest_of(token: str) -> str:
-    return token[:_DIGEST_CHARS]
+    return token[:DIGEST_CHARS]
 
 
 def label_of(token: str) -> str:
     """Such as `'paid'` or `1000 bytes (digest 3fa2c1)`."""
-    label = redact(token[_DIGEST_CHARS:])
+    label = redact(token[DIGEST_CHARS:])
     return f"{label} (digest {token[:6]})" if label.endswith(" bytes") and label != "0 bytes" else label
 
 

@@ -4,9 +4,15 @@ As in the history of keys (operations.py) an event is written twice: ``invoke`` 
 outcome is known. One whose process was killed in between is ``info``. Each process has one msgpack stream of arrays,
 ``events/<process>.msgpack``, which begins with its first event:
 
-    ["swarmproof-events", 1, process, monotonic_ns, time_ns]
+    ["swarmproof-events", 2, process, monotonic_ns, time_ns]
     [0, id, client, model, what, key, value, node, final, call_ns]
     [1, id, status, return_ns, value, node, attempts, error]
+
+Version 2 adds short forms, because decoding the same strings again and again is much of the judge's time:
+
+    [2, id, client, subject, value, call_ns]     an invocation
+    [3, id, return_ns, error]                    a completion that is ok, and otherwise has the defaults
+    [4, subject, model, what, key, node, final]  defines a subject, before its first use
 """
 
 from collections.abc import Iterable, Iterator
@@ -23,7 +29,12 @@ from swarmproof.records.storage.salvage import files_in, salvaging
 from swarmproof.records.storage.streams import HistoryError, RecordLog, read_stream
 
 MAGIC: Final = "swarmproof-events"
-FORMAT_VERSION: Final = 1
+FORMAT_VERSION: Final = 2
+_SHORT_INVOKE: Final = 2
+_SHORT_COMPLETE: Final = 3
+_SUBJECT: Final = 4
+#: A workload may have any number of keys. Further subjects are written in full.
+_MAX_SUBJECTS: Final = 1000
 
 LIST_APPEND: Final = "list-append"
 #: In every workload, the operation whose value is a list of steps [what, key, value].
@@ -62,6 +73,7 @@ class EventLog(RecordLog):
 
     def __init__(self, path: Path, process: str) -> None:
         super().__init__(path, MAGIC, FORMAT_VERSION, process)
+        self._subjects: dict[tuple[Any, ...], int] = {}
 
     def invoke(
         self,
@@ -78,11 +90,22 @@ class EventLog(RecordLog):
 
         Errors: TypeError, ValueError, OverflowError when `value` is no plain data; nothing is written then.
         """
-        record = [INVOKE, self._next_id, client, model, what, key, value, node, final, monotonic_ns()]
+        subject = model, what, key, node, final
+        if type(key) is str and (number := self._subjects.get(subject) or self._define(subject)):
+            record = [_SHORT_INVOKE, self._next_id, client, number, value, monotonic_ns()]
+        else:
+            record = [INVOKE, self._next_id, client, model, what, key, value, node, final, monotonic_ns()]
         self._buffer += self._packer.pack(record)
         self._next_id += 1
         self.flush()
         return self._next_id - 1
+
+    def _define(self, subject: tuple[Any, ...]) -> int | None:
+        if (number := len(self._subjects) + 1) > _MAX_SUBJECTS:
+            return None
+        self._buffer += self._packer.pack([_SUBJECT, number, *subject])
+        self._subjects[subject] = number
+        return number
 
     def complete(
         self,
@@ -96,7 +119,10 @@ class EventLog(RecordLog):
         error: str = "",
     ) -> None:
         """Record the outcome, as `OperationLog.complete`; `value` is the answer. Errors: as `invoke`."""
-        record = [COMPLETE, identity, status, return_ns or monotonic_ns(), value, node, attempts, error]
+        if value is None and node is None and status == OK and attempts == 1:
+            record = [_SHORT_COMPLETE, identity, return_ns or monotonic_ns(), error]
+        else:
+            record = [COMPLETE, identity, status, return_ns or monotonic_ns(), value, node, attempts, error]
         self._add_completion(self._packer.pack(record))
 
 
@@ -129,26 +155,44 @@ def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
 
 def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
     """One loop without calls of its own, because it runs millions of times."""
-    in_flight: dict[int, list[Any]] = {}
+    in_flight: dict[int, tuple[Any, ...]] = {}
+    subjects: dict[int, tuple[Any, ...]] = {}
     with salvaging(run, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
         for record in records:
-            if record[0] == INVOKE:
-                _, identity, _, model, _, _, _, _, _, call = record
-                if identity in in_flight or type(model) is not str or type(call) is not int or not 0 <= call < 1 << 63:
-                    raise ValueError("invalid invocation record")
-                in_flight[identity] = record
+            form = record[0]
+            if form == _SHORT_COMPLETE:
+                _, identity, end, error = record
+                client, (model, what, key, node, final), value, call = in_flight.pop(identity)
+                status, told, attempts = OK, False, 1
+            elif form == COMPLETE:
+                client, (model, what, key, node, final), value, call = in_flight.pop(record[1])
+                _, _, status, end, answer, by, attempts, error = record
+                node = node if by is None else by
+                if told := status == OK and answer is not None:
+                    value = answer
+            elif form == _SUBJECT:
+                _, number, model, what, key, node, final = record
+                if number in subjects or type(model) is not str:
+                    raise ValueError("invalid subject record")
+                subjects[number] = model, what, key, node, bool(final)
                 continue
-            _, _, client, model, what, key, value, node, final, call = in_flight.pop(record[1])
-            _, _, status, end, answer, by, attempts, error = record
+            else:
+                if form == _SHORT_INVOKE:
+                    _, identity, client, number, value, call = record
+                    subject = subjects.get(number)
+                else:
+                    _, identity, client, model, what, key, value, node, final, call = record
+                    subject = (model, what, key, node, bool(final)) if form == INVOKE and type(model) is str else None
+                if subject is None or identity in in_flight or type(call) is not int or not 0 <= call < 1 << 63:
+                    raise ValueError("invalid invocation record")
+                in_flight[identity] = client, subject, value, call
+                continue
             if status not in STATUSES or type(end) is not int or not call <= end < 1 << 63:
                 raise ValueError("invalid completion record")
             if offset_ns:
                 call, end = call - offset_ns, end - offset_ns
-            if told := status == OK and answer is not None:
-                value = answer
-            elif status == INFO:
+            if status == INFO:
                 end = None
-            node, final, error = node if by is None else by, bool(final), str(error)
-            yield process, client, model, what, key, value, call, end, status, told, node, final, attempts, error
-    for _, _, client, model, what, key, value, node, final, call in in_flight.values():
-        yield RecordedEvent(process, client, model, what, key, value, call - offset_ns, node=node, final=bool(final))
+            yield process, client, model, what, key, value, call, end, status, told, node, final, attempts, str(error)
+    for client, (model, what, key, node, final), value, call in in_flight.values():
+        yield RecordedEvent(process, client, model, what, key, value, call - offset_ns, node=node, final=final)

@@ -25,9 +25,28 @@ _CALL, _ANSWER = -1, 4
 Damage = Callable[[Path, Random], str]
 
 
-def read_stream(path: Path) -> list[Any]:
+def _as_stored(path: Path) -> list[Any]:
     with path.open("rb") as file:
         return list(msgpack.Unpacker(file, strict_map_key=False))
+
+
+def read_stream(path: Path) -> list[Any]:
+    return list(_in_full(_as_stored(path))) if path.parent.name == "events" else _as_stored(path)
+
+
+def _in_full(records: list[Any]) -> Iterator[Any]:
+    """Replace the short forms of events with the long ones, which mean the same."""
+    subjects = {}
+    for record in records:
+        match record:
+            case [4, number, *subject]:
+                subjects[number] = subject
+            case [2, identity, client, number, value, call_ns]:
+                yield [0, identity, client, *subjects[number][:3], value, *subjects[number][3:], call_ns]
+            case [3, identity, return_ns, error]:
+                yield [1, identity, "ok", return_ns, None, None, 1, error]
+            case _:
+                yield record
 
 
 def write_stream(path: Path, records: list[Any]) -> None:
@@ -201,7 +220,7 @@ def cut_between_records(path: Path, random: Random) -> str:
     if path.suffix == ".json" or not path.stat().st_size:
         return ""
     is_stream = path.suffix == ".msgpack"
-    records = list(map(msgpack.packb, read_stream(path))) if is_stream else path.read_bytes().splitlines(keepends=True)
+    records = list(map(msgpack.packb, _as_stored(path))) if is_stream else path.read_bytes().splitlines(keepends=True)
     path.write_bytes(b"".join(records[: (count := random.randrange(len(records)))]))
     return f"cut to {count} records"
 

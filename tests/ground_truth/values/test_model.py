@@ -5,6 +5,7 @@ import sys
 from collections import Counter
 from itertools import combinations, permutations
 
+import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -15,6 +16,7 @@ from swarmproof.records.histories.entry_values import digest_of, fields_of, labe
 from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.workloads.ledger.checking.checker import check_ledgers
+from swarmproof.workloads.ledger.checking.field_columns import field_columns
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import ledgers_in
 
@@ -153,6 +155,19 @@ def test_a_final_value_is_right_if_some_order_of_the_edits_ends_with_it():
             wrong.add(key)
     assert 20 < len(wrong) < 280
     assert set(story.check(table).evidence["lost_edits_refs"]) == wrong
+
+
+@settings(max_examples=60, deadline=None, derandomize=True)
+@given(
+    st.lists(st.none() | st.dictionaries(st.text("aé\0名", max_size=12), st.sampled_from(["", "ü\t", 1]), max_size=4))
+)
+def test_the_columns_have_the_fields_of_the_values(rows):
+    values = [None if row is None else values_of(row) for row in rows]
+    names, places, name, digest = field_columns(np.array(values, object))
+    fields = [(place, *field) for place, text in enumerate(values) for field in fields_of(text)]
+    assert [(place, names[at]) for place, at in zip(places, name, strict=True)] == [field[:2] for field in fields]
+    tokens = [field[2] for field in fields]
+    assert len(set(tokens)) == len(set(digest)) == len(set(zip(tokens, digest, strict=True)))
 
 
 def _lines_to_judge(edits, distinct, is_deleted):

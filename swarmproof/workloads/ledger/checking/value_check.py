@@ -7,7 +7,7 @@ the fields whose reads plainly show the latest edit.
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import accumulate, count, repeat
+from itertools import accumulate
 from typing import Any, Final
 
 import numpy as np
@@ -17,8 +17,8 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools, Ints
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, READ, SAW, WRITE
-from swarmproof.records.histories.operations import HistoryError
 from swarmproof.workloads.ledger.checking.entries import Entries, Entry
+from swarmproof.workloads.ledger.checking.field_columns import field_columns
 from swarmproof.workloads.ledger.checking.findings import (
     LOST_EDITS,
     REFUSED_EDITS,
@@ -29,7 +29,7 @@ from swarmproof.workloads.ledger.checking.findings import (
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED, Step
 
 #: The fields of so many entries fit in the processor's cache.
-_BATCH: Final = 512
+_BATCH: Final = 1024
 
 #: A step, and the token that it has in one field.
 Use = tuple[Step, str]
@@ -116,9 +116,6 @@ class ValueCheck:
         edits = _by_field([(step, step.values) for step in entry.edits()])
         reads = _by_field(self.reads_of(entry, number))
         for name in filter(names.__contains__, edits):
-            written = {digest_of(token) for _, token in edits[name]}
-            for kind in {step.kind for step, token in reads[name] if digest_of(token) in written}:
-                self.matched[kind].add(name)
             found = list(judge_field(edits[name], reads[name], self._within_ns))
             for kind, (edit, token), (read, seen) in reversed(found):
                 self.findings.append(Finding(kind, entry.key, entry.row, edit, read, name, token, seen))
@@ -127,13 +124,14 @@ class ValueCheck:
         """Count what the reads of these entries showed. Returns, by entry, the fields that need `judge_field`."""
         entries, size = self._entries, end - first
         span = slice(entries.starts[first], entries.starts[end])
-        names, step, name, token = _split([*self._values[span].tolist(), *self._finals[first:end]])
+        finals = np.fromiter(self._finals[first:end], object, size)
+        names, step, name, digest = field_columns(np.append(self._values[span], finals))
         if not names:
             return {}
         # From here on, a row is one field of one step, and the rows are sorted by register and time.
         entry = np.append(entries.entry[span] - first, np.arange(size))[step]
         order = np.argsort(entry * len(names) + name, kind="stable")
-        step, name, token, entry = step[order], name[order], token[order], entry[order]
+        step, name, digest, entry = step[order], name[order], digest[order], entry[order]
 
         def column(of_steps: NDArray[Any], of_final: object) -> NDArray[Any]:
             return np.append(of_steps[span], np.full(size, of_final))[step]
@@ -148,15 +146,15 @@ class ValueCheck:
         previous, start = np.append(-1, latest)[np.maximum(latest, 0)], starts[register]
 
         def shows(edit: Ints) -> Bools:  # a write comes first here even if it began later
-            return np.asarray(is_read & (edit >= start) & (token[edit] == token) & (call_ns[edit] >= call_ns[start]))
+            return np.asarray(is_read & (edit >= start) & (digest[edit] == digest) & (call_ns[edit] >= call_ns[start]))
 
         is_current = shows(latest) | (shows(previous) & (return_ns[latest] >= call_ns))
-        for kind, rows in ((READ, is_current & is_final), (SAW, is_current & ~is_final)):
+        is_written, shown_ns = _maxima(digest + register, ~is_read, np.where(is_read, return_ns, -LARGEST))
+        for kind, rows in ((READ, is_written & is_final), (SAW, is_written & is_read & ~is_final)):
             self.matched[kind].update(names[number] for number in _distinct(name[rows]))
-        self.compared += sum(self._finals[first + at] is not None for at in _distinct(entry[~is_read]))
+        self.compared += len(edited := finals[_distinct(entry[~is_read])].tolist()) - edited.count(None)
         self.with_unknown_start += len(_distinct(entry[starts[is_edited & ~column(self._is_write, False)[starts]]]))
-        is_seen = _maxima(np.where(is_read, return_ns, -LARGEST), token + register) >= call_ns
-        self.seen_edits += len(_distinct(step[is_seen & column(self._is_change, False)]))
+        self.seen_edits += len(_distinct(step[(shown_ns >= call_ns) & column(self._is_change, False)]))
         doubtful = defaultdict(list)
         for row in starts[is_edited & np.logical_or.reduceat(is_read & ~is_current, starts)].tolist():
             doubtful[first + entry.item(row)].append(names[name[row]])
@@ -171,35 +169,18 @@ def _by_field(steps: Sequence[tuple[Step, Values | None]]) -> dict[str, list[Use
     return uses
 
 
-def _split(values: list[Values | None]) -> tuple[list[str], Ints, Ints, Ints]:
-    """Return the distinct names and, for each field, the indexes of its value and its name, and a hash of its token.
-
-    The hash has as many bits as a digest. Errors: HistoryError.
-    """
-    texts = list(filter(None, values))
-    sizes = np.fromiter(map(str.count, texts, repeat("\t")), np.int64, len(texts)) + 1
-    if (sizes % 2).any():
-        raise HistoryError("invalid ledger event: a value has a field without a token")
-    parts = "\t".join(texts).split("\t")
-    places = np.repeat(np.flatnonzero(np.fromiter(values, object, len(values))), sizes // 2)
-    numbers: dict[str, int] = defaultdict(count().__next__)
-    name = np.fromiter(map(numbers.__getitem__, parts[::2]), np.int64, len(places))
-    return list(numbers), places, name, np.fromiter(map(hash, parts[1::2]), np.int64, len(places))
-
-
 def _groups(keys: Ints) -> tuple[Ints, Ints]:
     """Number the runs of equal keys. Returns the run of each row, and the first row of each run."""
     is_first = np.append(True, keys[1:] != keys[:-1])
     return np.cumsum(is_first) - 1, np.flatnonzero(is_first)
 
 
-def _maxima(numbers: Ints, keys: Ints) -> Ints:
-    """Return, for each row, the largest number among the rows with its key."""
-    order, result = np.argsort(keys), np.empty_like(numbers)
-    group, starts = _groups(keys[order])
-    result[order] = np.maximum.reduceat(numbers[order], starts)[group]
-    return result
+def _maxima(keys: Ints, *columns: NDArray[Any]) -> list[NDArray[Any]]:
+    """Return, for each row of each column, the maximum among the rows with its key."""
+    order, group = np.argsort(keys), np.empty_like(keys)
+    group[order], starts = _groups(keys[order])
+    return [np.maximum.reduceat(column[order], starts)[group] for column in columns]
 
 
-def _distinct(indexes: Ints) -> list[int]:
-    return list(np.flatnonzero(np.bincount(indexes)).tolist())
+def _distinct(indexes: Ints) -> Ints:
+    return np.flatnonzero(np.bincount(indexes))
