@@ -1,4 +1,7 @@
-"""Ledgers: the writes of an application's users, compared with what the application holds after the faults."""
+"""Ledgers: the writes of an application's users, compared with what the application holds after the faults.
+
+`recording` observes the users' blocks, `readers` reads the data back, and `checking` judges the records of both.
+"""
 
 from typing import Final
 

@@ -24,7 +24,7 @@ from swarmproof.workloads.ledger.checking.findings import (
     Doubt,
     conclude,
 )
-from swarmproof.workloads.ledger.checking.resource_checks import resource_checks
+from swarmproof.workloads.ledger.checking.resource_checks import resource_checks, resource_doubts
 from swarmproof.workloads.ledger.checking.summary import as_check
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
 
@@ -74,6 +74,7 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
 
 
 def _doubts_about(audit: Audit) -> Iterator[Doubt]:
+    yield from resource_doubts(audit)
     yield from acknowledgements.nothing_acknowledged(audit)
     if audit.tally is None:
         yield Doubt(Cause.NOT_COMPARABLE, audit.obstacle)

@@ -41,6 +41,7 @@ class Finding:
 class Cause(IntEnum):
     """The causes of doubt. The first that applies gives the reason of an UNKNOWN."""
 
+    UNRELIABLE_RESOURCE = auto()
     NOTHING_ACKNOWLEDGED = auto()
     NOT_COMPARABLE = auto()
     INJECTED_WRITE = auto()
@@ -54,6 +55,11 @@ class Cause(IntEnum):
     UNDECIDED = auto()
     UNPROVED_FIELD = auto()
     UNSEEN_EDITS = auto()
+    UNCHECKED_OBJECTS = auto()
+
+
+#: With these, too little was checked, but the counts of what was checked are exact.
+_LEAVE_COUNTS_EXACT: Final = (Cause.NOTHING_ACKNOWLEDGED, Cause.UNCHECKED_OBJECTS)
 
 
 class Doubt(NamedTuple):
@@ -76,7 +82,7 @@ class Conclusion(NamedTuple):
     @property
     def gap(self) -> str:
         """Why there may be more violations than were proven, or ""."""
-        return next((doubt.text for doubt in self.doubts if doubt.cause is not Cause.NOTHING_ACKNOWLEDGED), "")
+        return next((doubt.text for doubt in self.doubts if doubt.cause not in _LEAVE_COUNTS_EXACT), "")
 
     def doubt(self, cause: Cause) -> Doubt | None:
         return next((doubt for doubt in self.doubts if doubt.cause is cause), None)

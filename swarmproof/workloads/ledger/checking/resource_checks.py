@@ -15,10 +15,17 @@ from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
-from swarmproof.workloads.ledger.checking.findings import LOST_EDITS, WRONG_CONTENTS, Cause, Conclusion
+from swarmproof.workloads.ledger.checking.findings import (
+    LOST_EDITS,
+    STALE_READS,
+    WRONG_CONTENTS,
+    Cause,
+    Conclusion,
+    Doubt,
+)
 from swarmproof.workloads.ledger.checking.resource_coverage import BlindDeletions, blind_deletions
 from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
-from swarmproof.workloads.ledger.history import REFUSED, LedgerHistory
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED, LedgerHistory
 
 #: By race: its subject, what a violation is, and what a pass is.
 _WORDS: Final = {
@@ -46,19 +53,14 @@ class _Coverage(NamedTuple):
     #: The acknowledged updates that a read has confirmed or contradicted, and the others.
     checked_updates: int
     unchecked_updates: int
-    #: The ledger's check is UNKNOWN just for lack of a checked update.
-    lacks_updates: bool
 
 
 def _coverage(ledger: LedgerHistory, audit: EntryAudit | None, conclusion: Conclusion, asked: Asked) -> _Coverage:
     if audit is None:
-        return _Coverage(blind_deletions(ledger, asked), 0, 0, 0, lacks_updates=False)
+        return _Coverage(blind_deletions(ledger, asked), 0, 0, 0)
     seen, unseen = audit.values.seen_edits, audit.values.unseen_edits
     wrong = min(unseen, len(conclusion.proven[LOST_EDITS]) + len(conclusion.proven[WRONG_CONTENTS]))
-    lacks_updates = (
-        conclusion.doubt(Cause.UNSEEN_EDITS) is not None and conclusion.doubts[0].cause >= Cause.UNPROVED_FIELD
-    )
-    return _Coverage(blind_deletions(ledger, asked), audit.maybe_deleted, seen + wrong, unseen - wrong, lacks_updates)
+    return _Coverage(blind_deletions(ledger, asked), audit.maybe_deleted, seen + wrong, unseen - wrong)
 
 
 def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[Check]:
@@ -67,7 +69,7 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
     facts = ledger.resource
     assert facts is not None
     covered = _coverage(ledger, audit.edits, conclusion, audit.asked)
-    check = _with_duplicates(name, ledger, facts, _qualified(name, ledger, facts, covered, check))
+    check = _with_duplicates(name, ledger, facts, _reworded(name, facts, covered, conclusion, check))
     check = _recounted(name, facts, covered, check)
     omitted = [one for one in check.not_checked if not one.startswith(f"duplicates in {name}")]
     planned = facts.plan.get("races", ()) if facts.proof else ()
@@ -118,47 +120,63 @@ def _unchecked_parts(name: str, facts: ResourceFacts, covered: _Coverage) -> Ite
         yield Observation(notes.UNCHECKED_PART, name, f"{name}: {text}")
 
 
-def _qualified(name: str, ledger: LedgerHistory, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
-    objects, (unread, missing) = len(set(filter(None, ledger.writes.ids))), covered.blind
+def resource_doubts(audit: Audit) -> Iterator[Doubt]:
+    """Doubt all findings if the requests of a resource are not understood, and a pass if too much was left out."""
+    ledger = audit.ledger
+    if (facts := ledger.resource) is None:
+        return
+    findings, why = audit.of(*audit.findings), facts.doubt
     if not facts.proof:
         problem = ledger.read_problem
         why = problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
-    elif facts.doubt:
-        why = facts.doubt
-    elif facts.excuses and check.verdict == INVALID:
+    elif facts.excuses and not why and any(finding.kind != STALE_READS for finding in findings):
         why = f"objects are missing or differ, but the script may have caused that: {min(facts.excuses)}"
         why += f'; if it removes nothing, add harmless=["{min(facts.excuses)}"]'
-    elif check.verdict == VALID and facts.suspects:
+    if why:
+        yield Doubt(Cause.UNRELIABLE_RESOURCE, why, findings)
+    else:
+        yield from (Doubt(Cause.UNCHECKED_OBJECTS, text) for text in _unchecked_objects(audit, facts))
+
+
+def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
+    objects, created = len(set(filter(None, audit.writes.ids))), audit.writes.outcomes.count(ACKNOWLEDGED)
+    unread, missing = blind_deletions(audit.ledger, audit.asked)
+    if facts.suspects:
         count, reason = plural(len(facts.suspects), "object"), min(facts.suspects.values())
-        why = f"{count} lost or changed, perhaps by the script: {reason}"
-    elif check.verdict == VALID and facts.unidentified:
+        yield f"{count} lost or changed, perhaps by the script: {reason}"
+    if facts.unidentified:
         count, path = plural(len(facts.unidentified), "deleted object"), redact(facts.unidentified[0])
-        why = f"{count} may have come back: {path} exists again, but another object may have got its id"
-    elif check.verdict == VALID and facts.misread:
+        yield f"{count} may have come back: {path} exists again, but another object may have got its id"
+    if facts.misread:
         count = plural(len(facts.misread), "object")
-        why = f"{count} may be lost: {redact(facts.misread[0])} was absent or differed before its parent was deleted"
-    elif check.verdict == VALID and 2 * len(facts.released) > objects:
+        yield f"{count} may be lost: {redact(facts.misread[0])} was absent or differed before its parent was deleted"
+    if 2 * len(facts.released) > objects:
         reason = max(facts.skipped, key=lambda key: (not key[0], len(facts.skipped[key] & facts.released)))[1]
-        why = f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
-    elif check.verdict == VALID and missing:
+        yield f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
+    if missing:
         count = plural(len(missing), "object")
-        why = f"{count} may be lost: {redact(missing[-1])} was absent before its DELETE, which succeeded anyway"
-    elif check.verdict == VALID and 2 * (len(unread) + len(facts.released)) > check.evidence["acknowledged"] and unread:
-        created = plural(check.evidence["acknowledged"], "object")
-        why = f"{grouped(len(unread))} of {created} may have been lost before their deletion: {_BLIND}"
-    elif check.verdict == VALID and facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
-        why = f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
-    elif check.verdict == UNKNOWN and covered.lacks_updates:  # the ledger's remedy is a method that a resource lacks
+        yield f"{count} may be lost: {redact(missing[-1])} was absent before its DELETE, which succeeded anyway"
+    if unread and 2 * (len(unread) + len(facts.released)) > created:
+        count = f"{grouped(len(unread))} of {plural(created, 'object')}"
+        yield f"{count} may have been lost before their deletion: {_BLIND}"
+    if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
+        yield f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
+
+
+def _reworded(name: str, facts: ResourceFacts, covered: _Coverage, conclusion: Conclusion, check: Check) -> Check:
+    cause = conclusion.doubts[0].cause if conclusion.verdict == UNKNOWN else None
+    if cause in (Cause.UNRELIABLE_RESOURCE, Cause.UNCHECKED_OBJECTS):
+        evidence = without_verdict(check).evidence
+        del evidence["incomplete_records"]
+        return replace(check, evidence=evidence, observations=())
+    # The ledger's remedy is a method that a resource lacks.
+    if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
         why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
         return replace(check, reason=f"{name}: {why}")
-    elif check.verdict == VALID and (left_out := len(facts.released) + len(unread)):
+    if check.verdict == VALID and (left_out := len(facts.released) + len(covered.blind.unread)):
         return replace(check, reason=f"{check.reason}, except {plural(left_out, 'object')} not checked")
-    else:
-        return check
-    check = without_verdict(check)
-    del check.evidence["incomplete_records"]
-    return replace(check, reason=f"{name}: {why}", observations=())
+    return check
 
 
 def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
