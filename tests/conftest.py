@@ -30,6 +30,8 @@ from swarmproof.core.redaction.known import forget
 from swarmproof.records.tracking.call_log import LISTENERS
 from tests.support import components, jobs, performance, resume
 
+pytest.register_assert_rewrite("tests.ground_truth.expected")  # so that failed comparisons show their values
+
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")
 settings.register_profile("quick", settings.get_profile("repeatable"), max_examples=15)
