@@ -16,7 +16,7 @@ FAULT = CATALOGUE["link"]
 
 
 class FakeMember:
-    _is_external = False
+    is_external = False
 
     def __init__(self, name: str) -> None:
         self.name = name
