@@ -29,7 +29,7 @@ def check(request, named, *, gone=(), changed=(), has_ids=True, status=200, seed
         method, path, body = f"{rename(request).format(**fields)} ".split(" ", 2)
         call = CallOutcome(Kind.HTTP, method, path, rename("label"), LATER_NS, request=body.encode(), code=status)
         call.ended_ns, call.answer = LATER_NS + 1, Answer.REPLY if status == 200 else Answer.ERROR
-        worker.add(call)
+        worker.on_attempt(call)
     worker.on_report_to_master(report := {})
     master.on_worker_report(msgpack.loads(msgpack.dumps(report)))
     outside = list(master.about([*map(ref_of, ALL), *map(str, ALL if has_ids else ())]))
@@ -84,5 +84,6 @@ def test_other_contents(has_ids):
 
 def test_the_requests_beyond_the_limit_are_counted(monkeypatch):
     monkeypatch.setattr(untracked, "_FIRST_REQUESTS", 5)
+    monkeypatch.setattr(untracked, "_BATCH", 1)
     assert check("POST /act/{ref}", ALL[:15], gone=ALL[:15]).verdict == "unknown"
     assert check("POST /act/{ref}", ALL, gone=SOME).evidence["lost"] == len(SOME)

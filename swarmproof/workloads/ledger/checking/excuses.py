@@ -130,7 +130,8 @@ class _Excuses:
         count, affected = (kind.targets if kind.targets > 1 else kind.succeeded) + kind.omitted, len(self._open)
         unnoticed = self._audit.how.old_rows_gone + len(self._tally.absent_indeterminate)
         has_other_effect = kind.method in _EFFECTS and (kind.named or not self._is_certain(kind))
-        if has_other_effect or count > affected + (affected if self._effect == CHANGE else unnoticed):
+        least = count - kind.omitted // 2  # those that were not examined may have failed
+        if has_other_effect or least > affected + (affected if self._effect == CHANGE else unnoticed):
             return False
         return self._is_near(kind) or (kind.targets > 1 and 0 <= affected - count <= kind.unnamed - kind.succeeded)
 

@@ -4,6 +4,7 @@ Their words may be secrets. They stay in memory as digests, and only the refs an
 """
 
 import functools
+import random
 import re
 import time
 import zlib
@@ -31,7 +32,7 @@ _MAX_PENDING: Final = 1000
 #: A process examines the first requests of each kind and a sample of the rest, until it has so many words.
 _MAX_KINDS: Final = 200
 _FIRST_REQUESTS: Final = 2000
-_SAMPLE_EVERY: Final = 100
+_SAMPLED_SHARE: Final = 0.01
 _MAX_WORDS: Final = 500_000
 _MAX_TRAITS: Final = 12
 _NOT_APPLIED: Final = frozenset({307, 308, *range(400, 500)})
@@ -97,10 +98,17 @@ class Untracked:
         self._pending: list[tuple[CallOutcome, bool]] = []
         self._requests: dict[_Kind, list[_Request]] = defaultdict(list)
         self._seen, self._omitted = Counter[_Kind](), Counter[_Kind]()
-        self._words, self._flush_at = 0, _BATCH
+        #: By method and name, the kinds that are only sampled from now on.
+        self._frequent: dict[tuple[str, str], _Kind] = {}
+        self._words, self._flush_at, self._random = 0, _BATCH, random.Random(0).random
 
     def on_attempt(self, call: CallOutcome) -> None:
-        if not call.in_block and not is_observing():
+        if call.in_block:
+            return
+        kind = self._frequent.get((call.request_type, call.name or call.path))
+        if kind and self._random() > _SAMPLED_SHARE:
+            self._omitted[kind] += 1
+        elif not is_observing():
             if len(self._pending) >= self._flush_at:
                 self._flush(_MAX_PENDING)
             self._pending.append((call, call.kind is Kind.EVENT))
@@ -112,11 +120,11 @@ class Untracked:
             if not call.ended_ns and len(self._pending) < awaited:
                 self._pending.append((call, is_event))
             else:
-                self.add(call, is_event=is_event)
+                self._add(call, is_event=is_event)
         self._pending.reverse()
         self._flush_at = len(self._pending) * 5 // 4 + _BATCH
 
-    def add(self, call: CallOutcome, *, is_event: bool = False) -> None:
+    def _add(self, call: CallOutcome, *, is_event: bool) -> None:
         is_http = call.kind is Kind.HTTP
         is_refused = call.code in _NOT_APPLIED if is_http else call.answer is Answer.REFUSAL
         if is_refused or call.delivery is Delivery.NOT_SENT or not call.writes:
@@ -125,8 +133,12 @@ class Untracked:
         if len(self._seen) >= _MAX_KINDS and kind not in self._seen:
             kind = _Kind(call.request_type, "(other)", "", True, is_event)
         has_failed = call.answer is Answer.ERROR or call.decision in _FAILURES
-        seen = self._seen[kind] = self._seen[kind] + 1
-        if self._words < _MAX_WORDS and (seen <= _FIRST_REQUESTS or seen % _SAMPLE_EVERY == 0):
+        self._seen[kind] += 1
+        key, is_early = (call.request_type, call.name or call.path), self._seen[kind] <= _FIRST_REQUESTS
+        is_chosen = is_early or key in self._frequent or self._random() < _SAMPLED_SHARE
+        if not is_early and len(self._frequent) < _MAX_KINDS:
+            self._frequent[key] = kind
+        if is_chosen and self._words < _MAX_WORDS:
             request = _examined(call, False if has_failed else bool(call.answer) or None, has_id=kind.path != call.path)
             self._requests[kind].append(request)
             self._words += len(request.words)
