@@ -3,6 +3,7 @@
 Only values are matched, so a quantity can pass for an id. The judge sees which links are real (`side_effects.py`).
 """
 
+import functools
 import itertools
 from collections import OrderedDict, defaultdict
 from collections.abc import Callable, Iterable, Iterator
@@ -26,8 +27,11 @@ _MAX_REFERENCES: Final = 400_000
 #: Longer values are no ids. Without an `id`, any of the first few members that a server adds may be the id.
 _MAX_ID_LENGTH: Final = 200
 _MAX_IDS: Final = 4
-#: Small numbers match everywhere, so only so many indirect chains are followed from one kind of request.
-_MAX_CHAINS: Final = 100
+#: Small numbers match everywhere, so chains are limited: in length, in number for each length and kind of request, and
+#: in the objects that one request visits.
+_MAX_DEPTH: Final = 4
+_MAX_CHAINS: Final = 300
+_MAX_VISITED: Final = 20_000
 
 #: For each object on the way from a request: its collection, and its member with the reference. "/2" is in its path.
 Chain = tuple[tuple[str, str], ...]
@@ -35,7 +39,7 @@ Chain = tuple[tuple[str, str], ...]
 
 @dataclass(eq=False, slots=True)
 class Item:
-    """An object that the script has created or edited. Only one of a declared resource has a key."""
+    """An object that the script has created or edited. Its key is its path, or the end of it if it is undeclared."""
 
     collection: str
     ids: list[str]
@@ -78,7 +82,7 @@ class Relations:
         self._named: dict[tuple[str, ...], list[tuple[int, Item, str]]] = {}
         #: How many of those were visited, so that a frequent request notes each object once.
         self._cursors: dict[tuple[str, str, Chain, str], int] = {}
-        self._chains: dict[str, set[Chain]] = defaultdict(set)
+        self._chains: dict[tuple[str, int], set[Chain]] = defaultdict(set)
         self._texts: OrderedDict[str, None] = OrderedDict()
 
     def created(self, declared: Declaration, key: str, ref: str, scope: Iterable[str], body: Any) -> None:
@@ -139,6 +143,7 @@ class Relations:
         if (log := self._events) is None or call.method not in WRITING or (is_owned and call.method != "DELETE"):
             return send()
         noted: set[tuple[Chain, Item]] = set()
+        deleted = self._items.get("/".join(key_of(call.path).split("/")[-2:])) if call.method == "DELETE" else None
         numbers, status = self._note(call.method, call.path, "", noted), INFO
         try:
             status = outcome_of(response := send())
@@ -150,6 +155,8 @@ class Relations:
                     self._note(call.method, call.path, status, noted)
         if call.method == "POST" and status == OK:
             self._add_undeclared(call, call.document(response))
+        elif status == OK and deleted:  # the next object with its id has other references
+            deleted.values.clear()
         return response
 
     def _add_undeclared(self, call: Call, document: Any) -> None:
@@ -158,7 +165,7 @@ class Relations:
         shown = {name: _as_id(value) for name, value in leaves(document)}
         added = [value for name, value in shown.items() if value and name not in sent and not value.isalpha()]
         if ids := [shown["id"]] if shown.get("id") else list(dict.fromkeys(added))[:_MAX_IDS]:
-            item = Item(shape_of(collection), ids, number=self._size)
+            item = Item(shape_of(collection), ids, key=f"{collection}/{ids[0]}", number=self._size)
             self._note_birth(f"{key_of(call.path)}/{shown.get('id')}")
             self._add(item, [*_in_path(scope[:1:-2]), *sent.items()])
         for value in sent.values():
@@ -166,13 +173,15 @@ class Relations:
 
     def _note(self, method: str, path: str, phase: str, noted: set[tuple[Chain, Item]]) -> list[int]:
         """Begin a note for each chain from the request to further objects of a resource. Returns their numbers."""
-        numbers = []
+        numbers, steps = [], path.split("/")
         for root in self._roots(method, path):
             groups: dict[tuple[Declaration, Chain], list[list[Any]]] = defaultdict(list)
             for chain, item, via in self._below(root, phase):
                 if item.declared and (chain, item) not in noted:
                     noted.add((chain, item))
                     traits = [trait_of(member, values[-1]) for member, values in item.values.items()]
+                    # An id may be unique only within the others that the path has.
+                    traits += [member for member, values in item.values.items() if values[-1] in steps]
                     groups[item.declared, chain].append([item.key, item.ref, via, traits])
             for (declared, chain), objects in groups.items():
                 if self._events and not matches(declared.harmless, f"{method} {path}"):
@@ -197,9 +206,11 @@ class Relations:
         if len(self._cursors) + len(self._chains) > _MAX_REFERENCES:
             self._cursors.clear()
             self._chains.clear()
-        chains, is_single = self._chains[root.request], len(root.below or ()) == 2
+        is_single = len(root.below or ()) == 2
         pending: list[tuple[Chain, Item]] = [((), root.parent)]
         for chain, parent in pending:
+            if len(pending) > _MAX_VISITED:
+                return
             for value in filter(self._referrers.__contains__, parent.ids):
                 referrers, cursor = self._referrers[value], (phase, root.request, chain, value)
                 if is_single and not chain:
@@ -210,10 +221,11 @@ class Relations:
                     if number <= parent.number or item is parent or not _may_refer(item, member, value, parent):
                         continue
                     longer = _extended(chain, (item.collection, member))
-                    if longer and (len(longer) == 1 or longer in chains or len(chains) < _MAX_CHAINS):
+                    chains = self._chains[root.request, len(longer)]
+                    if longer and (longer in chains or len(chains) < _MAX_CHAINS):
                         chains.add(longer)
                         pending.append((longer, item))
-                        yield longer, item, parent.key
+                        yield longer, item, parent.key if parent.declared else ""
 
 
 def _as_id(value: Any) -> str:
@@ -235,11 +247,16 @@ def _may_refer(item: Item, member: str, value: str, parent: Item) -> bool:
     return member in parents and shape_of(parents[member].split("/")[-2]) in shape_of(parent.collection).split("/")
 
 
-def _extended(chain: Chain, step: tuple[str, str]) -> Chain | None:
-    """A chain returns to no collection, except that it may descend a tree by one member."""
-    if chain[-1:] == (step,):
+@functools.lru_cache(_MAX_VISITED)
+def _extended(chain: Chain, step: tuple[str, str]) -> Chain:
+    """Return () for a chain that is too long or returns to a collection. It may descend one tree, by one member."""
+    if chain[-2:] == (step, step):
         return chain
-    return None if any(collection == step[0] for collection, _ in chain[:-1]) else (*chain, step)
+    collections = [collection for collection, _ in chain]
+    has_tree = len(set(collections)) < len(collections)
+    return (
+        () if len(chain) == _MAX_DEPTH or step[0] in (collections if has_tree else collections[:-1]) else (*chain, step)
+    )
 
 
 def _basis(declared: Declaration, root: _Root, chain: Chain, request: str) -> str:

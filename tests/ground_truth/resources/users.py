@@ -375,6 +375,7 @@ class WithCookie(locust.FastHttpUser):
 
 class WithOwnClient(swarmproof.FastHttpUser):
     kind, fixed_count, login = "own", 1, {"Cookie": f"sid={SECRET}b"}
+    network_timeout = 600
 
     @task
     def play(self):

@@ -237,7 +237,9 @@ class _Narrowing:
         self._facts.skipped["", why].add(key)
 
     def _release_links(self) -> None:
-        effects = list(self._links.effects(self._fate))
+        read, call_ns = self._ledger.read, self._writes.call_ns
+        existing = (max(call_ns[row] for row in rows) for key, rows in self._rows.items() if read and read.counts[key])
+        effects = list(self._links.effects(self._fate, min(existing, default=LARGEST)))
         intended = {key for effect in effects if effect.is_intended for key, _, _ in effect.objects}
         for link, is_intended, objects in effects:
             self._removing.add(why := str(link))

@@ -93,8 +93,11 @@ class Links:
                 link = self._edits[note["path"], member] = Link(notes.MEMBERS, cause, notes.POSSIBLE)
                 self._mentions[link][note["path"], ""] = _Mention(event, "", [trait])
 
-    def effects(self, fate_of: Callable[[str, str, Event], Fate]) -> Iterator[Effect]:
-        """What an intended effect explains is no evidence for other links, so the best-founded ones come first."""
+    def effects(self, fate_of: Callable[[str, str, Event], Fate], oldest_ns: int) -> Iterator[Effect]:
+        """What an intended effect explains is no evidence for other links, so the best-founded ones come first.
+
+        `oldest_ns` is when the oldest object was created that still exists.
+        """
         explained: set[str] = set()
         bases = notes.DECLARED, notes.EXPECTED, notes.NAMED, notes.LIKELY, notes.POSSIBLE
         for link in sorted(
@@ -115,9 +118,11 @@ class Links:
             is_declared = link.basis == notes.DECLARED and not link.is_refused
             if not is_declared and (is_harmless(affected, intact) or not (affected or link.what == notes.BELOW)):
                 continue
-            # One object may have been lost that had the number by chance.
-            is_shown = not intact and (link.basis == notes.NAMED or (link.basis == notes.LIKELY and len(affected) > 1))
-            is_intended = not link.is_refused and (is_shown or link.basis in (notes.DECLARED, notes.EXPECTED))
+            # A number may match by chance: with one lost object, or with all that a restart has lost.
+            is_selective = len(affected) > 1 and any(oldest_ns < at_ns for _, _, at_ns in objects)
+            is_shown = not intact and (link.basis == notes.NAMED or (link.basis == notes.LIKELY and is_selective))
+            is_expected = link.basis == notes.EXPECTED and len(affected) > len(intact)
+            is_intended = is_declared or (not link.is_refused and (is_shown or is_expected))
             explained.update(named.key for named in affected if is_intended)
             yield Effect(link, is_intended, objects)
 
