@@ -543,7 +543,7 @@ MOVED = {
     "swarmproof.workloads.ledger._injected": "swarmproof.workloads.ledger.checking.injected",
     "swarmproof.workloads.ledger._invariant_client": "swarmproof.workloads.invariants.client",
     "swarmproof.workloads.ledger._lateness": "swarmproof.workloads.ledger.readers.lateness",
-    "swarmproof.workloads.ledger._library_state": "swarmproof.workloads.invariants.library_state",
+    "swarmproof.workloads.ledger._library_state": "swarmproof.workloads.invariants.contents",
     "swarmproof.workloads.ledger._listener": "swarmproof.workloads.ledger.readers.listener",
     "swarmproof.workloads.ledger._opaque_clients": "swarmproof.workloads.ledger.recording.opaque_clients",
     "swarmproof.workloads.ledger._read_series": "swarmproof.workloads.ledger.readers.read_series",

@@ -84,8 +84,10 @@ class RequestReport:
             return
         name, times, meta = self._name, self._times, self._meta
         extra = None
-        if failure is None and response.is_diverted:
-            recorder.evidence.count_diversion(recording.operation(name if meta is None else meta["name"]))
+        if failure is None and response.diverted_to:
+            recorder.evidence.count_diversion(
+                recording.operation(name if meta is None else meta["name"]), response.diverted_to
+            )
         if meta is None:
             self._sent = recording, name, times[2], failure is None
             first_byte_ns = response.first_byte_ns

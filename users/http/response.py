@@ -90,7 +90,7 @@ class Response:
     error: Exception | None = None
     _headers: Any = None
     sent_body = NO_BODY  # that was sent
-    is_diverted = False  # a redirect led to a login, maintenance or error page
+    diverted_to = ""  # the unrelated path that a redirect led to
     is_streamed = _has_events = False
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.

@@ -13,7 +13,7 @@ from gevent import Timeout
 from geventhttpclient.header import Headers
 
 from swarmproof.load.connections.call import Call
-from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
+from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, observe_call
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
@@ -283,8 +283,8 @@ class FastHttpSession(SessionState):
                 )
         else:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
-            if trip.answer and (trip.history or trip.answer.head.location):
-                response.is_diverted = is_diverted(trip.template.url, trip.answer.head.location or response.url)
+            if Diversions.are_counted and trip.answer and (trip.history or trip.answer.head.location):
+                response.diverted_to = diversion(trip.template.url, trip.answer.head.location or response.url)
         if trip.streams and response.error is not None and not (response.is_streamed and response.ok):
             is_timeout = isinstance(failure, ReplyTimeout)
             never_began(recording.operation(manner.name), intended_ns, return_ns, is_timeout=is_timeout)
@@ -300,7 +300,7 @@ class FastHttpSession(SessionState):
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
         caught: Any = response
-        if recording and response.error is None and type(response) is Response and not response.is_diverted:
+        if recording and response.error is None and type(response) is Response and not response.diverted_to:
             if not is_caught:
                 if recording.count(name, *times, response.length, response.first_byte_ns):
                     return response

@@ -1,7 +1,9 @@
 """One check for each `@invariant` of the locustfile, from the outcomes in run.json."""
 
-import re
+import json
+from collections.abc import Iterable
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from typing import Any, Final
 
 from swarmproof.judge.case import Case
@@ -10,18 +12,17 @@ from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Check, Examined, grouped
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
+from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run import old_texts
 from swarmproof.records.run.invariants import BLIND, HELD, UNTESTED_INVARIANTS, VIOLATED, WORKER_ONLY_STATE
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.records.run.observations import Observation
-from swarmproof.records.run.run_info import InvariantOutcome
+from swarmproof.records.run.run_info import InvariantOutcome, LoadEffects
+from swarmproof.records.tracking.call_outcomes import READING
 
-#: Requests that are taken to change nothing that an invariant is about: reads, by their method or name, and logins.
-_NO_WRITE: Final = re.compile(
-    r"^(?:GET|HEAD|OPTIONS|TRACE|QUERY|PROPFIND|SELECT) |^\S+ (?:select|query|get|read)\b"
-    r"|\b(?:log[-_]?(?:in|on|out)|sign[-_]?(?:in|out)|o?auth2?|authenticate|sessions?|token|search)/?$",
-    re.IGNORECASE,
-)
+#: So few requests of one name can all fail by chance, as during a fault.
+_FEW: Final = 3
 
 
 def checks(case: Case) -> list[Check]:
@@ -41,35 +42,76 @@ def _stalled_ledgers(case: Case) -> list[str]:
 
 def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     """Qualify an invariant that held: if the load changed nothing, it merely still holds."""
-    latency, history, activity = case.latency, case.history, case.events.activity
-    outcomes = {}
-    if latency is not None:
-        names = latency.rows_in(Role.REQUEST) or latency.operations()
-        outcomes = {name: latency.outcomes(name) for name in sorted(names)}
-    writes = {name: counts for name, counts in outcomes.items() if not _NO_WRITE.search(name)}
-    # A load that only reads has been tested if a read succeeded.
-    tried = {name: counts for name, counts in (writes or outcomes).items() if any(counts[:3])}
-    diverted = latency.evidence.diverted if latency is not None else {}
-    failing = [name for name, (ok, *_) in tried.items() if ok <= diverted.get(name, 0)]
-    changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
     title = check.evidence["invariant"]
-    if stalled:
-        text = f"the invariant {title!r} was not put to the test: the writes of {stalled[0]} did not take effect"
+    why, omission = (f"the writes of {stalled[0]} did not take effect", "") if stalled else _gaps_in_load(case)
+    if why:
+        text = f"the invariant {title!r} was not put to the test: {why}"
         return replace(check, observations=(Observation(UNTESTED_INVARIANTS, title, text),))
-    if not failing:
-        return check
-    if len(failing) < len(tried) or changes_keys.any() or (activity.changes & activity.is_ok).any():
-        omission = f"invariants under {', '.join(failing[:3])}, which never succeeded"
-        return replace(check, not_checked=(*check.not_checked, omission)) if writes else check
-    failed = grouped(sum(sum(counts[:3]) for counts in tried.values()))
-    how = (
-        "failed or were redirected to a login or error page" if any(name in diverted for name in failing) else "failed"
-    )
-    text = (
-        f"the invariant {title!r} was not put to the test: no {'write' if writes else 'request'} succeeded "
-        f"({failed} {how}, such as {failing[0]})"
-    )
-    return replace(check, observations=(Observation(UNTESTED_INVARIANTS, title, text),))
+    return replace(check, not_checked=(*check.not_checked, omission)) if omission else check
+
+
+def _gaps_in_load(case: Case) -> tuple[str, str]:
+    """Return why the load may have changed nothing; or else, as the second text, which part of it did not work."""
+    latency, effects = case.latency, case.info.load_effects
+    if latency is None:
+        return "", ""
+    rows = {name: latency.outcomes(name) for name in sorted(latency.rows_in(Role.REQUEST) or latency.operations())}
+    writes = _writes_among(rows, effects)
+    # A load that only reads has been tested if a read succeeded.
+    sent = {name: count for name in writes or rows if (count := sum(rows[name][:3]))}
+    failed = [name for name in sent if not rows[name][0]]
+    declared = [pattern for entry in case.info.invariants for pattern in entry.redirects]
+    diverted = {
+        name: paths
+        for name in sent
+        if 0 < rows[name][0] <= latency.evidence.diverted[name]
+        for paths in [latency.evidence.diverted_to.get(name, set())]
+        if not any(fnmatchcase(path, pattern) for path in paths for pattern in declared)
+    }
+    pages = {page for entry in case.info.invariants for page in entry.pages}
+    to_results = {name for name, paths in diverted.items() if paths & pages or _are_new_objects(paths)}
+    doubtful = [name for name in diverted if name not in to_results]
+    working = sent.keys() - {*failed, *doubtful}
+    if effects is None or not writes:
+        is_tested = bool(working)
+    else:  # those that work may be logins or searches
+        has_results = bool(working & {*to_results, *effects.creating})
+        failures = [sent[name] for name in failed]
+        is_chance = max(failures, default=0) <= _FEW and 2 * sum(failures) < sum(sent[name] for name in working)
+        is_tested = is_chance and (has_results or not doubtful)
+        if effects.has_changed_pages and (working or doubtful):
+            is_tested, doubtful = True, doubtful if working else []
+    if is_tested or not sent or _has_recorded_changes(case):
+        names = ", ".join([*failed, *doubtful][:3])
+        how = "failed or was redirected each time" if doubtful else "never succeeded"
+        return "", f"invariants under {names}, which {how}" if names and writes else ""
+    if doubtful:
+        path = min(diverted[doubtful[0]], default="")
+        remedy = f'; if that is the page for a success, add redirects=["{path}"] to @invariant' if path else ""
+        return f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen{remedy}", ""
+    if working:
+        remedy = f'if {min(working)} changes what it reads, add tolerate = ["refusals"] to the plan'
+        return f"{failed[0]} never succeeded, and no change was seen; {remedy}", ""
+    total = grouped(sum(sent.values()))
+    return f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})", ""
+
+
+def _writes_among(names: Iterable[str], effects: LoadEffects | None) -> list[str]:
+    """Return the request names that may write. Those of the setup count only if the tasks have none."""
+    if effects is None:
+        return [name for name in names if not old_texts.is_read_or_login(name)]
+    writes = [name for name in names if name.partition(" ")[0].upper() not in READING]
+    return [name for name in writes if name not in effects.setup] or writes
+
+
+def _are_new_objects(paths: set[str]) -> bool:
+    return sum(any(map(str.isdigit, path)) for path in paths) >= DIVERSIONS_KEPT
+
+
+def _has_recorded_changes(case: Case) -> bool:
+    history, activity = case.history, case.events.activity
+    changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
+    return bool(changes_keys.any() or (activity.changes & activity.is_ok).any())
 
 
 def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
@@ -85,6 +127,8 @@ def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
             f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed; "
             "run without workers, or ask the application or a Ledger instead"
         )
+        if entry.variables:
+            text += f"; if its result does not depend on that, add shares={json.dumps(entry.variables)} to @invariant"
         return Check(name, UNKNOWN, text, evidence, observations=(Observation(WORKER_ONLY_STATE, title, text),))
     if entry.outcome != VIOLATED:
         return Check(name, UNKNOWN, f"the invariant {title!r} could not be checked: {message}", evidence)

@@ -237,7 +237,7 @@ RULES: Final[dict[str, Rule]] = {
     ),
     resources.UNTRIED_RACE: Rule("Too few pairs of a race counted", UNKNOWN, False, ("untried-race",), True),
     UNTESTED_INVARIANTS: Rule(
-        "An invariant held, but every write failed or a ledger stalled", UNKNOWN, tolerances=("refusals",)
+        "An invariant held, but the load may have changed nothing", UNKNOWN, tolerances=("refusals",)
     ),
     WORKER_ONLY_STATE: Rule("An invariant reads a variable that only workers have changed", UNKNOWN),
     DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),

@@ -1,12 +1,14 @@
 """Recognizes Locust's functions on a stack, where it has no event or attribute to ask."""
 
 from os.path import realpath
+from traceback import walk_stack
 from types import FrameType
 from typing import Any, Final
 
 #: The qualified name of the listener that passes `request` events on to the statistics.
 STATISTICS_LISTENER: Final = "Runner.__init__.<locals>.on_request"
 _TASK_CALLERS: Final = frozenset({"execute_task", "execute_next_task", "run"})
+_HOOKS: Final = ("on_start", "on_stop")
 _TASK_MODULES: Final = ("locust.user.", "swarmproof.load.locust_adapter.task_loop")
 
 
@@ -17,6 +19,20 @@ def is_locusts(frame: FrameType) -> bool:
 def calls_tasks(frame: FrameType) -> bool:
     """Whether this is a function that calls tasks or `on_start`."""
     return frame.f_code.co_name in _TASK_CALLERS and _module(frame).startswith(_TASK_MODULES)
+
+
+def is_starting_or_stopping_user() -> bool:
+    """Whether the caller is within `on_start` or `on_stop`."""
+    for frame, _ in walk_stack(None):
+        if calls_tasks(frame) and frame.f_code.co_name != "run":
+            return False
+        code = frame.f_code
+        owner = type(frame.f_locals.get(code.co_varnames[0])) if code.co_argcount else None
+        if any(
+            getattr(getattr(owner, hook, None), "__code__", None) is code or code.co_name == hook for hook in _HOOKS
+        ):
+            return True
+    return False
 
 
 def caught_by_locust(error: BaseException | None) -> bool:

@@ -22,6 +22,8 @@ from swarmproof.records.tracking.lineage import note_failure
 KINDS_KEPT: Final = 100
 #: The same for addresses: a cluster has many.
 _ADDRESSES_KEPT: Final = 1000
+#: Enough to tell one page for each new object from a few pages for errors.
+DIVERSIONS_KEPT: Final = 4
 #: Characters kept of a message: it may hold a whole reply.
 TEXT_KEPT: Final = 300
 
@@ -156,8 +158,9 @@ class Evidence:
         self.destinations: Counter[str] = Counter()
         #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
         self.acknowledged_by: Counter[str] = Counter()
-        #: Operation -> how many of its successes were redirects to a login, maintenance or error page.
+        #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.
         self.diverted: Counter[str] = Counter()
+        self.diverted_to: dict[str, set[str]] = {}
         #: (kind, subject) -> the text of the first such observation, and how many there were in each monotonic second.
         self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
         #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
@@ -242,8 +245,15 @@ class Evidence:
     def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
         _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
 
-    def count_diversion(self, operation: str) -> None:
+    def count_diversion(self, operation: str, path: str = "") -> None:
         _count_bounded(self.diverted, {operation: 1})
+        self._note_diversion(operation, path)
+
+    def _note_diversion(self, operation: str, path: str) -> None:
+        if path and operation in self.diverted:
+            paths = self.diverted_to.setdefault(operation, set())
+            if len(paths) < DIVERSIONS_KEPT:
+                paths.add(path)
 
     def add_blocked(self, place: str, count: int, longest_s: float) -> None:
         place = place if place in self.blocked or len(self.blocked) < KINDS_KEPT else OTHERS
@@ -280,6 +290,8 @@ class Evidence:
             taken["roles"], self._new_roles = self._new_roles, {}
         if self.diverted:
             taken["diverted"], self.diverted = dict(self.diverted), Counter()
+            taken["diverted_to"] = {name: _names(sorted(paths)) for name, paths in self.diverted_to.items()}
+            self.diverted_to = {}
         if self.observed:
             taken["observed"] = [[*key, text, dict(seconds)] for key, (text, seconds) in self.observed.items()]
             self.observed = {}
@@ -318,6 +330,9 @@ class Evidence:
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
         _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
         _count_bounded(self.diverted, _counts(taken.get("diverted", {})))
+        for operation, paths in taken.get("diverted_to", {}).items():
+            for path in _names(paths):
+                self._note_diversion(str(operation), path)
         self.heard.update(_names(taken.get("heard", ())))
         for operation, role in taken.get("roles", {}).items():
             self.note_role(redact(str(operation)), Role(role))

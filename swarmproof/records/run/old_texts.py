@@ -1,7 +1,14 @@
 """Recovers the facts that releases up to 0.2.0 stored only as part of a text."""
 
+import re
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
+
+_NO_WRITE: Final = re.compile(
+    r"^(?:GET|HEAD|OPTIONS|TRACE|QUERY|PROPFIND|SELECT) |^\S+ (?:select|query|get|read)\b"
+    r"|\b(?:log[-_]?(?:in|on|out)|sign[-_]?(?:in|out)|o?auth2?|authenticate|sessions?|token|search)/?$",
+    re.IGNORECASE,
+)
 
 
 def chosen_names(chosen: str) -> list[str]:
@@ -22,6 +29,11 @@ def service_that_died(death: str) -> str:
 
 def is_invariant(check_name: str) -> bool:
     return check_name.startswith("invariant ")
+
+
+def is_read_or_login(request_name: str) -> bool:
+    """Return what those releases assumed. Their runs have no `load_effects`, and keep their verdicts."""
+    return bool(_NO_WRITE.search(request_name))
 
 
 def has_claims(verdict: Mapping[str, Any]) -> bool:

@@ -173,6 +173,21 @@ class InvariantOutcome(JsonRecord):
     name: str = "?"
     outcome: str = ""
     message: str = "its record is damaged"
+    #: The paths that it has read, if it only reads; and its `redirects=`.
+    pages: Sequence[str] = ()
+    redirects: Sequence[str] = ()
+    #: The variables that only workers had changed.
+    variables: Sequence[str] = ()
+
+
+class LoadEffects(JsonRecord):
+    """What shows whether the load has put the invariants to the test."""
+
+    #: The request names that were sent only in `on_start` or `on_stop`, and those that were answered with 201.
+    setup: Sequence[str] = ()
+    creating: Sequence[str] = ()
+    #: A page that an invariant names has changed during the load, and not after it.
+    has_changed_pages: bool = False
 
 
 class Action(JsonRecord):
@@ -241,6 +256,7 @@ class RunInfo(JsonRecord):
     lists_records: bool = False
     load: LoadInfo = LoadInfo()
     invariants: Sequence[InvariantOutcome] = ()
+    load_effects: LoadEffects | None = None
     #: The check `thresholds` as verdict.json would have it.
     threshold_results: Mapping[str, Any] = EMPTY
 

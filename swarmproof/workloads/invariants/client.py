@@ -8,25 +8,28 @@ import ast
 import contextlib
 import functools
 import linecache
+import re
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from types import FrameType
 from typing import Any, Final, cast
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 import requests
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.locust_adapter.http_clients.diversions import is_diverted
-from swarmproof.records.tracking.call_outcomes import http_writes
+from swarmproof.load.locust_adapter.http_clients.diversions import diversion
+from swarmproof.records.tracking.call_outcomes import READING, http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response
-from swarmproof.workloads.ledger.readers.read_trace import redirect_target
 
 _DENIED: Final = (401, 403)
 _ABSENT: Final = (404, 410)
 _STATUS: Final = frozenset({"status_code", "ok", "reason", "raise_for_status"})
 _ROUTE: Final = frozenset({"url", "history", "is_redirect", "is_permanent_redirect", "next"})
 _BODY: Final = frozenset({"content", "text", "json", "iter_content", "iter_lines", "raw", "headers", "links"})
+_PASSWORD_FIELD: Final = re.compile(rb"""type=["']?password""", re.IGNORECASE)
 #: So many different requests are kept, to be sent again.
 _REQUESTS_KEPT: Final = 20
 
@@ -85,8 +88,28 @@ class _Status(int):
     __hash__ = int.__hash__
 
 
+class _Document(dict[str, Any]):
+    """A JSON object behind a redirect. It is the right one if it has a member that the function insists on."""
+
+    use: _Use
+
+    def __getitem__(self, name: str) -> Any:
+        value = super().__getitem__(name)
+        self.use.is_expected = True
+        return value
+
+
 class _ErrorPage(Response):
     _use: _Use
+
+    def json(self, **options: Any) -> Any:
+        document = super().json(**options)
+        if self._use.status < 300:
+            self._use.is_expected |= isinstance(document, list | int | float)  # data, and no message
+            if type(document) is dict:
+                document = _Document(document)
+                document.use = self._use
+        return document
 
     def __getattribute__(self, name: str) -> Any:
         value = super().__getattribute__(name)
@@ -106,8 +129,14 @@ class _ErrorPage(Response):
 class InvariantClient(ReadClient):
     """Until `begin_evaluation`, which is after the login, it behaves like the client of a reader."""
 
-    def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
+    def __init__(
+        self, environment: Any, host: str | None = None, user: Any = None, redirects: Sequence[str] = ()
+    ) -> None:
         super().__init__(environment, host, user)
+        self._redirects = redirects
+        #: The values of the headers that were given to requests, and the paths that were read without a redirect.
+        self.sent_headers: set[str] = set()
+        self.pages: set[str] = set()
         self._has_begun = False
         self._uses: list[_Use] = []
         #: By method, URL and body: the request, and the status and content of its first response.
@@ -121,11 +150,12 @@ class InvariantClient(ReadClient):
         return super()._is_error(status) and not (self._has_begun and status in _DENIED)
 
     def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
+        self.sent_headers.update(map(str, {**self.headers, **(options.get("headers") or {})}.values()))
         response = super()._http_request(method, url, *arguments, **options)
         if self._has_begun:
             if not options.get("stream"):
                 self._keep(response)
-            if use := _use_of(response):
+            if use := _use_of(response, self._redirects):
                 self._uses.append(use)
                 cast("_ErrorPage", response)._use, response.__class__ = use, _ErrorPage
         return response
@@ -144,8 +174,10 @@ class InvariantClient(ReadClient):
         sent = (response.history or [response])[0].request
         if not self._has_written and len(self._reads) < _REQUESTS_KEPT:
             self._reads.setdefault((sent.method, sent.url, sent.body), (sent, response.status_code, response.content))
+            if response.status_code == 200 and not response.history:
+                self.pages.add(redact(urlsplit(response.url).path))
 
-    def _doubt(self, *, has_held: bool) -> str:
+    def doubt(self, *, has_held: bool) -> str:
         """Return why the function's result cannot be trusted, or ""."""
         spoiling = next((use for use in self._uses if use.spoils(has_held=has_held)), None)
         return spoiling.description if spoiling else ""
@@ -167,7 +199,7 @@ def _writes(request: requests.PreparedRequest) -> bool:
     return not isinstance(body, bytes) or http_writes(request.method or "", body)
 
 
-def _use_of(response: requests.Response) -> _Use | None:
+def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | None:
     """Return None for the page that was asked for."""
     sent, status = (response.history or [response])[0].request, response.status_code
     asked = sent.url or ""
@@ -178,20 +210,32 @@ def _use_of(response: requests.Response) -> _Use | None:
         if response.is_redirect:
             return _Use(text, status, _STATUS | _ROUTE | {"headers"}, is_barrier=False)
         return _Use(text, status, _STATUS, is_barrier=status in _DENIED)
-    if not response.history:
+    is_read = sent.method in READING
+    path = diversion(asked, response.url, is_read=is_read) if response.history else ""
+    if not path or any(fnmatchcase(path, pattern) for pattern in redirects):
         return None
-    is_barrier = is_diverted(asked, response.url)
-    sections = {urlsplit(one).path.strip("/").partition("/")[0] for one in (asked, response.url)}
-    is_other_page = sent.method == "GET" and "html" in response.headers.get("Content-Type", "") and len(sections) > 1
-    if not (is_barrier or (is_other_page and redirect_target(response))):
+    if not is_read and _has_taken_effect(response, path):
         return None
-    text = f"{label} was redirected to {redact(urlsplit(response.url).path)}; assert the url if that is expected"
+    path = redact(path)
+    text = f'{label} was redirected to {path}; if that is expected, add redirects=["{path}"] to @invariant'
     # The status of such a page is 200, so a function that merely checks `ok` has relied on it.
-    return _Use(text, status, _ROUTE, is_barrier, is_read=sent.method == "GET" or is_barrier)
+    return _Use(text, status, _ROUTE, is_barrier=True, is_read=True)
+
+
+def _has_taken_effect(response: requests.Response, path: str) -> bool:
+    """Return whether a redirected write has led to a numbered object, or has set a cookie as a login does."""
+    first, (folder, _, name) = response.history[0], path.strip("/").rpartition("/")
+    will_return = urlsplit(first.url).path in unquote(urlsplit(response.url).query)
+    if will_return or _PASSWORD_FIELD.search(response.content):
+        return False
+    return "Set-Cookie" in first.headers or bool(folder and name.isdigit())
 
 
 def _is_asserting(frame: FrameType | None) -> bool:
-    """Return whether the script is evaluating an `assert`, or the result of the invariant itself."""
+    """Return whether the script is evaluating an `assert`, or the result of the invariant itself.
+
+    Nothing else tells `assert not page.ok`, which is a check, from `if page.ok:`, which skips one.
+    """
     is_result = False
     while frame is not None and not str(frame.f_globals.get("__name__")).startswith("swarmproof.workloads."):
         asserts, results = _deciding_lines(frame.f_code.co_filename)

@@ -16,11 +16,13 @@ from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.locust_adapter.frames import is_rerun
+from swarmproof.load.locust_adapter.http_clients.diversions import Diversions
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.run.invariants import BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records.run.run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
 from swarmproof.workloads.invariants.client import InvariantClient
-from swarmproof.workloads.invariants.script_state import fingerprints, has_other_effects
+from swarmproof.workloads.invariants.load_effects import LoadWatch, Page
+from swarmproof.workloads.invariants.script_state import ScriptState
 from swarmproof.workloads.invariants.worker_state import WorkerState
 from swarmproof.workloads.ledger.readers.read_client import (
     RECOVERY_S,
@@ -41,6 +43,8 @@ _MAX_NAMED: Final = 3
 _REPEATS: Final = 12
 _REPEATS_S: Final = 3.0
 _FEW_REPEATS: Final = 2
+#: The methods of `client` that can send a request other than GET.
+_WRITING_METHODS: Final = frozenset({"post", "put", "patch", "delete", "request", "send"})
 
 
 class Invariant(NamedTuple):
@@ -51,10 +55,25 @@ class Invariant(NamedTuple):
     timeout_s: float
     module: dict[str, Any]
     user: type | None = None
+    redirects: tuple[str, ...] = ()
+    shares: tuple[str, ...] = ()
 
 
 _DECLARED: Final[dict[str, Invariant]] = {}
 _WORKER_STATE: Final = WorkerState(lambda: {name: one.function for name, one in _DECLARED.items()})
+
+
+def _named_pages() -> list[Page]:
+    """Return the paths in the code of those invariants that can only send GET."""
+    pages: list[Page] = []
+    for declared in _DECLARED.values():
+        state = ScriptState(declared.function)
+        if declared.takes_client and not state.may_write and state.names.isdisjoint(_WRITING_METHODS):
+            pages += [(declared.host, text) for text in sorted(state.texts) if text.startswith("/")]
+    return list(dict.fromkeys(pages))
+
+
+_LOAD_WATCH: Final = LoadWatch(_named_pages)
 
 
 @overload
@@ -67,6 +86,8 @@ def invariant(
     host: str | None = None,
     timeout: str | float = TIMEOUT_S,
     user: type | None = None,
+    redirects: Sequence[str] = (),
+    shares: Sequence[str] = (),
 ) -> Callable[[F], F]: ...
 def invariant(
     name: Any = None,
@@ -75,6 +96,8 @@ def invariant(
     host: str | None = None,
     timeout: str | float = TIMEOUT_S,
     user: type | None = None,
+    redirects: Sequence[str] = (),
+    shares: Sequence[str] = (),
 ) -> Any:
     """Decorate a function `f(client)` or `f()` to run after the faults are healed and the ledgers are read.
 
@@ -89,7 +112,11 @@ def invariant(
 
     `client` is a requests session for the users' host, or for `host`. `login(client)` runs first, and defaults to the
     login of the first ledger on the same host. With TCP or WebSocket users, `client` has the methods of their client,
-    or of the class `user`. Raises TypeError or ValueError for invalid arguments.
+    or of the class `user`.
+
+    `redirects` lists the paths to which successful requests are redirected, with `*` for any text. `shares` names the
+    variables that workers may change without affecting the result. Raises TypeError or ValueError for invalid
+    arguments.
     """
     module = sys._getframe(1).f_globals
     timeout_s = parse_duration_s(timeout)
@@ -98,6 +125,10 @@ def invariant(
     if login is not None and not callable(login):
         raise TypeError("@invariant: login= must be a function of (client)")
     check_user_class(user)
+    if not _is_list_of_texts(redirects) or not all(path.startswith("/") for path in redirects):
+        raise TypeError('@invariant: redirects= takes a list of paths, such as ["/thanks"]')
+    if not _is_list_of_texts(shares):
+        raise TypeError('@invariant: shares= takes a list of the names of variables, such as ["request_ids"]')
 
     def declare(function: F) -> F:
         title = getattr(function, "__name__", "") if name is None or name is function else name
@@ -105,11 +136,26 @@ def invariant(
             raise ValueError('@invariant takes a name of one line, such as @invariant("stock is constant")')
         if title in _DECLARED and not is_rerun(_DECLARED[title].module, module):
             raise ValueError(f"there is already an invariant named {title!r}")
-        _DECLARED[title] = Invariant(function, _takes_client(title, function), login, host, timeout_s, module, user)
+        _DECLARED[title] = Invariant(
+            function,
+            _takes_client(title, function),
+            login,
+            host,
+            timeout_s,
+            module,
+            user,
+            tuple(redirects),
+            tuple(shares),
+        )
+        Diversions.are_counted = True
         READERS.add(InvariantFinalReader)
         return function
 
     return declare(name) if callable(name) else declare
+
+
+def _is_list_of_texts(value: object) -> bool:
+    return isinstance(value, list | tuple) and all(isinstance(item, str) for item in value)
 
 
 def _takes_client(title: str, function: Callable[..., Any]) -> bool:
@@ -130,7 +176,11 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
 
     With HELD, a message says why other instances of the application could not be checked.
     """
-    with _Evaluation(one, environment) as first:
+    return _evaluate(_Evaluation(one, environment), one, environment)
+
+
+def _evaluate(first: "_Evaluation", one: Invariant, environment: Any) -> tuple[str, str]:
+    with first:
         outcome, message = first.run()
         if outcome != HELD or not first.sees_other_answers():
             return outcome, message
@@ -158,7 +208,7 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
 
     def __init__(self, one: Invariant, environment: Any) -> None:
         self._one = one
-        self.client = InvariantClient(environment, one.host, one.user)
+        self.client = InvariantClient(environment, one.host, one.user, one.redirects)
         self.has_started = False
         self._state: dict[str, str] | None = None
 
@@ -200,9 +250,8 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
 
     def is_repeatable(self) -> bool:
         """Return whether the call has left the script's variables alone, and had no other means of writing."""
-        with contextlib.suppress(Exception):  # the script's objects can raise anything when they are inspected
-            return self._state == fingerprints(self._one.function) and not has_other_effects(self._one.function)
-        return False
+        state = ScriptState(self._one.function)
+        return self._state == state.fingerprints and not state.may_write
 
     def _call(self) -> Any:
         one, ledgers = self._one, LedgerFinalReader.ledgers.values()
@@ -211,8 +260,7 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
             if one.takes_client:
                 if login:
                     login(self.client)
-                with contextlib.suppress(Exception):
-                    self._state = fingerprints(one.function)
+                self._state = ScriptState(one.function).fingerprints
             self.has_started = True
             self.client.begin_evaluation()
             since_s = time.monotonic()
@@ -227,7 +275,13 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
         return time_limit(lambda: overdue if time.monotonic() > deadline else "")
 
     def _doubt(self, *, has_held: bool) -> str:
-        return describe(self.client.error) if self.client.error else self.client._doubt(has_held=has_held)
+        return describe(self.client.error) if self.client.error else self.client.doubt(has_held=has_held)
+
+
+def _unshared(variables: Sequence[str], declared: Invariant) -> list[str]:
+    """A name in `shares` covers the variable's attributes and entries."""
+    prefixes = tuple(name + mark for name in declared.shares for mark in ".[")
+    return [name for name in variables if name not in declared.shares and not name.startswith(prefixes)]
 
 
 def _listed(variables: Sequence[str]) -> str:
@@ -242,7 +296,10 @@ class InvariantFinalReader(FinalReader):
 
     def __init__(self, phase: FinalReadPhase) -> None:
         super().__init__(phase)
-        self._outcomes = dict.fromkeys(_DECLARED, (UNDECIDED, "Locust ended before it had run to its end"))
+        self._outcomes = {
+            name: InvariantOutcome(name=name, outcome=UNDECIDED, message="Locust ended before it had run to its end")
+            for name in _DECLARED
+        }
         self._record()
 
     @classmethod
@@ -254,22 +311,38 @@ class InvariantFinalReader(FinalReader):
         """Run each invariant, and record its outcome."""
         if not LedgerFinalReader.ledgers:
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
-        lost_workers = read_run_info(self.phase.run).load.lost_workers
-        for name, one in list(_DECLARED.items()):
+        update_run_info(self.phase.run, RunInfo(load_effects=_LOAD_WATCH.effects()))
+        has_lost_workers = bool(read_run_info(self.phase.run).load.lost_workers)
+        for name, declared in list(_DECLARED.items()):
             self.phase.say(f"checking the invariant {name!r}")
-            before = _WORKER_STATE.take(name)
-            with WORKER_FILES.watching(one.function) as files:
-                outcome, message = evaluate(one, self.phase.environment)
-            if hidden := [*_WORKER_STATE.only_in_workers(name, before), *files]:
-                outcome, message = BLIND, _listed(hidden)
-            elif lost_workers and outcome != UNDECIDED and (variables := _WORKER_STATE.variables_of(name)):
-                result = "it held" if outcome == HELD else f"it failed ({message})"
-                outcome, message = UNDECIDED, f"{result}, but a lost worker may have changed {_listed(variables)}"
-            self._outcomes[name] = outcome, message
+            self._outcomes[name] = self._check(name, declared, has_lost_workers=has_lost_workers)
             self._record()
 
+    def _check(self, name: str, declared: Invariant, *, has_lost_workers: bool) -> InvariantOutcome:
+        first = _Evaluation(declared, self.phase.environment)
+        with (
+            _WORKER_STATE.watching(name, first.client.sent_headers) as stale,
+            WORKER_FILES.watching(declared.function) as files,
+        ):
+            outcome, message = _evaluate(first, declared, self.phase.environment)
+        hidden = _unshared(stale, declared)
+        if hidden or files:
+            outcome, message = BLIND, _listed([*hidden, *files])
+        elif (
+            has_lost_workers
+            and outcome != UNDECIDED
+            and (used := _unshared(_WORKER_STATE.variables_of(name), declared))
+        ):
+            result = "it held" if outcome == HELD else f"it failed ({message})"
+            outcome, message = UNDECIDED, f"{result}, but a lost worker may have changed {_listed(used)}"
+        return InvariantOutcome(
+            name=name,
+            outcome=outcome,
+            message=message,
+            pages=sorted(first.client.pages) if first.client.repeatable_reads() else [],
+            redirects=list(declared.redirects),
+            variables=list(map(redact, hidden)),
+        )
+
     def _record(self) -> None:
-        entries = [
-            InvariantOutcome(name=name, outcome=how, message=text) for name, (how, text) in self._outcomes.items()
-        ]
-        update_run_info(self.phase.run, RunInfo(invariants=entries))
+        update_run_info(self.phase.run, RunInfo(invariants=list(self._outcomes.values())))

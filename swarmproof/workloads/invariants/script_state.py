@@ -1,167 +1,185 @@
-"""Finds the script's variables that a function reads, and takes fingerprints of their values.
+"""Finds the script's variables that a function may read, and takes fingerprints of their values.
 
-The search follows the function's bytecode through globals, closures, default arguments, attributes, constant keys and
-the script's own functions. It runs none of the script's code.
+The rule: a function may read each variable that it names, or that a function which it names does. Of an object, only
+the named attributes count. None of the script's code is run.
 """
 
 import builtins
 import contextlib
-import dis
 import functools
 import hashlib
 import inspect
 import itertools
+import linecache
 import os
-import site
+import symtable
 import sys
-import sysconfig
-import threading
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Sized
 from datetime import date, timedelta
 from numbers import Number
-from pathlib import Path
-from types import CodeType, FunctionType, MethodType, ModuleType
-from typing import Any, Final, cast
+from types import CodeType, FunctionType, MethodType
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from gevent.event import Event
-
-from swarmproof.workloads.invariants.library_state import LibraryObjects, may_write
+from swarmproof.workloads.invariants.contents import (
+    LibraryObjects,
+    attributes,
+    entries,
+    is_of_script,
+    may_write,
+    parts_of,
+)
+from swarmproof.workloads.invariants.watched_dict import unwatched
 
 #: A fingerprint covers so many objects, and the length of each container that it reaches.
 _MAX_OBJECTS: Final = 200_000
 _MAX_FUNCTIONS: Final = 500
+#: Below so many attributes or keys, an object counts as a whole.
+_MAX_DEPTH: Final = 4
 _PLAIN: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _VALUES: Final = (str, bytes, bytearray, Number, date, timedelta, UUID, itertools.count)
-#: Library classes that only hold data, in their attributes.
-_HOLDERS: Final = ("queue", "collections", "argparse", "types")
-_LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[2]))
-_LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
 #: Builtins that reach outside the process, or code that is not searched.
-_UNSEEN_EFFECTS: Final = ("open", "exec", "eval", "globals", "__import__")
-_PADDING: Final = ("EXTENDED_ARG", "PRECALL", "PUSH_NULL")
+_UNSEEN_EFFECTS: Final = frozenset({"open", "exec", "eval", "globals", "__import__"})
+#: Python's ways to read attributes without naming them.
+_REFLECTION: Final = frozenset({"getattr", "hasattr", "vars", "asdict", "astuple", "__dict__"})
 _MISSING: Final = object()
-#: Begins the fingerprint of a value that can only be read by changing it.
-CONSUMED: Final = "consumed:"
 
 
-@dataclass(frozen=True)
-class _Call:
-    """A call whose first argument is a constant."""
-
-    argument: Any
-
-
-#: An attribute's name, a key in a tuple, or a call.
-_Step = str | tuple[Any] | _Call
+class Variable(NamedTuple):
+    value: Any
+    digest: str
+    #: The dict or class that has it under `key`, if it can be replaced there.
+    holder: Any = None
+    key: str = ""
 
 
-def fingerprints(function: Callable[..., Any]) -> dict[str, str]:
-    """Return a digest for each variable that `function` reads. Keys are `function name:expression`."""
-    search = _Search()
-    search.follow(function)
-    return search.found
+class ScriptState:
+    """What a function may read at this moment."""
 
-
-def data_variables(function: Callable[..., Any]) -> set[str]:
-    """Return the keys of `fingerprints` that are not modules, classes or functions."""
-    search = _Search()
-    search.follow(function)
-    return search.data
-
-
-def has_other_effects(function: Callable[..., Any]) -> bool:
-    """Return whether `function` uses a library by which it could write, such as an SQL driver or its own session."""
-    search = _Search()
-    search.follow(function)
-    return search.may_write
-
-
-class _Search:
-    def __init__(self) -> None:
-        self.found: dict[str, str] = {}
-        self.data: set[str] = set()
+    def __init__(self, function: Callable[..., Any]) -> None:
+        #: By a label such as `locustfile:Customer.orders`.
+        self.variables: dict[str, Variable] = {}
+        #: The identifiers in its code; and the strings in its code and variables.
+        self.names: set[str] = set()
+        self.texts: set[str] = set()
+        #: The strings that are values of its dicts.
+        self.dict_texts: set[str] = set()
+        #: Whether it uses a library by which it could write, such as an SQL driver or its own session.
         self.may_write = False
-        self._followed: set[tuple[int, int]] = set()
+        self._roots: dict[str, tuple[Any, Any, str]] = {}
+        self._followed: dict[int, Any] = {}
         self._digests: dict[int, tuple[Any, str]] = {}
+        self._follow(function)
+        if not isinstance(function, FunctionType):
+            self._roots[":self"] = function, None, ""
+        size = None
+        while size != (size := (len(self._followed), len(self.texts))):  # each function brings new names
+            self.variables.clear()
+            for label, root in list(self._roots.items()):
+                self._visit(label, *root)
 
-    def follow(self, function: Any, owner: Any = _MISSING) -> None:
-        """Search a callable of the script. `owner` is its `self` or `cls`."""
+    @property
+    def fingerprints(self) -> dict[str, str]:
+        return {label: variable.digest for label, variable in self.variables.items()}
+
+    def _follow(self, function: Any) -> None:
+        if id(function) in self._followed or len(self._followed) >= _MAX_FUNCTIONS:
+            return
+        self._followed[id(function)] = function
         if isinstance(function, functools.partial):
-            self._note("partial:the arguments of a partial", (function.args, function.keywords))
-            self.follow(function.func)
+            self._add_local("partial", "the arguments of a partial", (function.args, function.keywords))
+            self._follow(function.func)
         elif isinstance(function, MethodType):
-            self.follow(function.__func__, function.__self__)
-        elif isinstance(function, staticmethod | classmethod):
-            self.follow(function.__func__, owner if isinstance(function, classmethod) else _MISSING)
-        elif isinstance(function, property):
-            self.follow(function.fget, owner)
-        elif (key := (id(function), id(owner))) not in self._followed and len(self._followed) < _MAX_FUNCTIONS:
-            self._followed.add(key)
-            if isinstance(function, FunctionType) and _is_script(function.__code__.co_filename):
-                self._search(function, function.__code__, _variables(function, owner))
-            elif _is_script_class(type(function)):
-                self.follow(inspect.getattr_static(function, "__call__", None), function)
-            if (wrapped := _attributes(function).get("__wrapped__")) is not None:
-                self.follow(wrapped, owner)
+            self._add_local(function.__name__, "self", function.__self__)
+            self._follow(function.__func__)
+        elif isinstance(function, FunctionType) and is_of_script(function):
+            self._add_names(function, function.__code__)
+            for name, value in _bound_values(function):
+                self._add_local(function.__qualname__, name, value)
+        if (wrapped := attributes(function).get("__wrapped__")) is not None:
+            self._follow(wrapped)
 
-    def _search(self, function: FunctionType, code: CodeType, variables: dict[str, Any]) -> None:
-        variables = variables | dict(_imports(code))
-        for name, is_global, steps in _expressions(code):
-            value = (function.__globals__ if is_global else variables).get(name, _MISSING)
-            self.may_write |= is_global and name in _UNSEEN_EFFECTS
-            if is_global or name in variables:
-                with contextlib.suppress(Exception):  # a proxy object can raise anything, and must not hide the others
-                    self._resolve(f"{function.__qualname__}:{name}", value, steps)
-        for inner in code.co_consts:
-            if isinstance(inner, CodeType):
-                self._search(
-                    function, inner, {name: variables[name] for name in inner.co_freevars if name in variables}
-                )
+    def _add_local(self, scope: str, name: str, value: Any) -> None:
+        while f"{scope}:{name}" in self._roots:  # another closure of the same function
+            scope += "'"
+        self._roots[f"{scope}:{name}"] = value, None, ""
 
-    def _resolve(self, label: str, value: Any, steps: list[_Step]) -> None:
-        for step in steps:
-            if isinstance(step, _Call):
-                if value is os.getenv:
-                    label, value = f"{label}({step.argument!r})", os.environ.get(step.argument, _MISSING)
-                break
-            if isinstance(step, tuple):
-                if not (isinstance(value, dict) or value is os.environ):
-                    self.follow(inspect.getattr_static(value, "get", None), value)
-                    break
-                label, value = f"{label}[{step[0]!r}]", _entries(value).get(step[0], _MISSING)
-                continue
-            part = inspect.getattr_static(value, step, _MISSING)
-            if inspect.ismemberdescriptor(part) and not isinstance(value, type):
-                part = getattr(value, step, _MISSING)
-            is_method = isinstance(part, FunctionType | classmethod | staticmethod | property)
-            if part is _MISSING and isinstance(value, ModuleType) and not _is_own(value):
-                break  # it is imported on demand
-            if is_method and (isinstance(value, type) or step not in _attributes(value)):
-                self.follow(part, value)
-                if _is_script(getattr(_code_of(part), "co_filename", None)):
-                    return
-                break
-            if inspect.ismethoddescriptor(part) or inspect.isgetsetdescriptor(part):
-                break
-            label, value = f"{label}.{step}", part
-        self._note(label, value)
+    def _add_names(self, function: FunctionType, code: CodeType) -> None:
+        scope, symbols = function.__globals__, _symbols(code.co_filename).get(code.co_name.strip("<>"))
+        self.names.update(code.co_names)
+        for name in code.co_names:  # globals, attributes and modules alike
+            if symbols is None or any(symbol.is_global() and symbol.get_name() == name for symbol in symbols):
+                self.may_write |= name in _UNSEEN_EFFECTS
+                if name in scope or not hasattr(builtins, name):
+                    self._roots[f"{scope.get('__name__')}:{name}"] = scope.get(name, _MISSING), scope, name
+            if name in sys.modules and (symbols is None or any(symbol.is_imported() for symbol in symbols)):
+                self._roots[f"import:{name}"] = sys.modules[name], None, ""
+        for constant in code.co_consts:
+            if isinstance(constant, CodeType):
+                self._add_names(function, constant)
+            items = constant if isinstance(constant, tuple | frozenset) else [constant]
+            self.texts.update(item for item in items if isinstance(item, str))
 
-    def _note(self, label: str, value: Any) -> None:
-        is_builtin = value is _MISSING and hasattr(builtins, label.partition(":")[2].partition(".")[0])
-        if not (is_builtin or callable(value) or isinstance(value, ModuleType)):
-            self.data.add(label)
-        if id(value) not in self._digests:
-            self._digests[id(value)] = value, ""  # the reference keeps the id from being used again
+    def _visit(self, label: str, value: Any, holder: Any, key: str, depth: int = 0) -> None:
+        with contextlib.suppress(Exception):  # a proxy object can raise anything, and must not hide the others
+            value = os.environ if value is os.getenv else unwatched(value)
+            is_whole = True
+            if isinstance(value, str):
+                self.texts.add(value)
+            elif depth < _MAX_DEPTH and (isinstance(value, dict) or value is os.environ):
+                for text in sorted(self.texts.intersection(entries(value))):
+                    self._visit(f"{label}[{text!r}]", value[text], value, text, depth + 1)
+                is_whole = value is not os.environ
+                self.dict_texts.update(item for item in value.values() if type(item) is str and is_whole)
+            elif depth < _MAX_DEPTH and not isinstance(value, _VALUES):
+                is_whole = not self._visit_attributes(label, value, depth + 1)
+            if callable(value):
+                self._follow(value)
+            digest = self._digest(value) if is_whole else type(value).__name__
+            self.variables[label] = Variable(value, digest, holder, key)
+
+    def _visit_attributes(self, label: str, value: Any, depth: int) -> bool:
+        """Visit the named attributes and methods. Returns whether they are all that is used of the object."""
+        is_class, is_scripts = isinstance(value, type), is_of_script(value)
+        fields: dict[str, tuple[Any, Any]] = {}
+        has_methods = False
+        is_container = isinstance(value, list | tuple | set | deque if is_scripts else Sized)
+        is_opaque = is_container or (is_scripts and bool(self.names & _REFLECTION))
+        for base in reversed((value if is_class else type(value)).__mro__):
+            for name, member in [(name, unwatched(member)) for name, member in vars(base).items()]:
+                method = _function_of(member)
+                is_implicit = name.startswith("__") and (is_class or name != "__init__")
+                if method and is_of_script(method) and (name in self.names or is_implicit):
+                    if not method.__code__.co_filename.startswith("<"):  # generated, as by `dataclass`
+                        self._follow(method)
+                    has_methods |= not is_implicit
+                elif name not in self.names:
+                    continue
+                elif inspect.ismemberdescriptor(member) and not is_class:
+                    fields[name] = getattr(value, name, _MISSING), None
+                elif not hasattr(type(member), "__get__"):
+                    fields[name] = member, base
+                else:  # a library's method may read anything of its object
+                    self._follow(method or member)
+                    is_opaque |= not is_class
+        if not is_class:
+            own = attributes(value)
+            fields |= {name: (own[name], own) for name in self.names.intersection(own)}
+        if is_scripts or not is_opaque:
+            for name in sorted(fields):
+                self._visit(f"{label}.{name}", *fields[name], name, depth)
+        if callable(value) and not (is_scripts or isinstance(value, MethodType)):
+            self.may_write |= may_write(value)
+        return bool(fields or has_methods) and not is_opaque
+
+    def _digest(self, value: Any) -> str:
+        if id(value) not in self._digests:  # the reference keeps the id from being used again
             digest = hashlib.sha256()
             for text in self._contents(value):
                 digest.update(text.encode(errors="replace"))
-            mark = CONSUMED if isinstance(value, itertools.count) else ""
-            self._digests[id(value)] = value, mark + digest.hexdigest()[:16]
-        # Two closures of one function have the same labels.
-        self.found[label] = self.found.get(label, "") + self._digests[id(value)][1]
+            self._digests[id(value)] = value, digest.hexdigest()[:16]
+        return self._digests[id(value)][1]
 
     def _contents(self, root: Any) -> Iterator[str]:
         """Describe the data that can be reached from `root`. Clients of data outside the process are left out."""
@@ -171,15 +189,16 @@ class _Search:
             if not pending:
                 return
             value, is_inside = pending.popleft()
-            if isinstance(value, _VALUES) and not _is_script_class(type(value)):
+            value = unwatched(value)
+            if isinstance(value, _VALUES) and not is_of_script(value):
                 self.may_write |= isinstance(value, itertools.count)
                 yield repr(value)
             elif id(value) not in seen:
                 seen[id(value)] = value
                 if callable(value) and not isinstance(value, type):
-                    self.follow(value)
-                self.may_write |= not (is_inside or _is_own(value) or _is_environment(value)) and may_write(value)
-                if (parts := _parts(value)) is None:
+                    self._follow(value)
+                self.may_write |= not (is_inside or is_of_script(value)) and may_write(value)
+                if (parts := parts_of(value)) is None:
                     parts, is_inside = libraries.parts(value, is_inside=is_inside), True
                 yield f"{type(value).__name__}({len(parts)})"
                 if _PLAIN.issuperset(map(type, parts)):
@@ -188,130 +207,31 @@ class _Search:
                     pending.extend((part, is_inside) for part in parts[: _MAX_OBJECTS - len(pending)])
 
 
-def _is_environment(value: Any) -> bool:
-    return value is os.environ or value is os.getenv
+def _function_of(member: Any) -> FunctionType | None:
+    if isinstance(member, property):
+        member = member.fget
+    elif isinstance(member, classmethod | staticmethod):
+        member = member.__func__
+    return member if isinstance(member, FunctionType) else None
 
 
-def _is_own(value: Any) -> bool:
-    """Return whether a module, function, class or instance is defined by the script."""
-    if isinstance(value, ModuleType):
-        return _is_script(vars(value).get("__file__"))
-    if isinstance(value, FunctionType):
-        return _is_script(value.__code__.co_filename)
-    return _is_script_class(value if isinstance(value, type) else type(value))
-
-
-def _parts(value: Any) -> list[Any] | None:
-    """Return the contents of a container or of an object of the script, and None for other objects."""
-    kind = type(value)
-    if value is sys.modules or isinstance(value, FunctionType | MethodType):
-        return [os.environ] if value is os.getenv else []
-    if isinstance(value, dict) or value is os.environ:
-        entries = _entries(value)
-        return [*entries.keys(), *entries.values()]
-    if isinstance(value, list | tuple | set | frozenset | deque):
-        return list(value)
-    if kind.__module__ in ("numpy", "array") and hasattr(value, "tobytes"):
-        return [value.tobytes()]
-    if isinstance(value, threading.Event | Event):
-        return [value.is_set()]
-    if "queue" in kind.__module__ and hasattr(value, "queue"):
-        return list(value.queue)
-    if not (_is_own(value) or kind.__module__ in _HOLDERS):
-        return None
-    slots = [name for base in kind.__mro__ for name, one in vars(base).items() if inspect.ismemberdescriptor(one)]
-    fields = {name: getattr(value, name, None) for name in slots if not name.startswith("__")} | dict(
-        _attributes(value)
-    )
-    own = [part for name, one in fields.items() if not name.startswith("__") for part in (name, one)]
-    return [*own, *(base for base in (value if isinstance(value, type) else kind).__mro__ if _is_script_class(base))]
-
-
-def _entries(table: Mapping[Any, Any]) -> Mapping[Any, Any]:
-    """Leave out the empty entries of a defaultdict, which are added by reading it."""
-    if not isinstance(table, defaultdict):
-        return table
-    return {key: one for key, one in table.items() if not isinstance(one, Number | str | list | set | dict) or one}
-
-
-def _attributes(value: Any) -> Mapping[str, Any]:
-    try:
-        return cast("Mapping[str, Any]", vars(value))
-    except TypeError:
-        return {}
-
-
-def _code_of(method: Any) -> CodeType | None:
-    function = method.fget if isinstance(method, property) else getattr(method, "__func__", method)
-    return getattr(function, "__code__", None)
-
-
-def _is_script(file: object) -> bool:
-    return isinstance(file, str) and not file.startswith((*_LIBRARIES, "<frozen"))
-
-
-def _is_script_class(kind: type) -> bool:
-    module = sys.modules.get(kind.__module__)
-    return module is None or _is_script(vars(module).get("__file__"))
-
-
-def _variables(function: FunctionType, owner: Any) -> dict[str, Any]:
-    """Return the local variables whose values are known before the call."""
-    code, defaults = function.__code__, function.__defaults__ or ()
-    arguments = code.co_varnames[: code.co_argcount]
-    known = dict(zip(reversed(arguments), reversed(defaults), strict=False)) | (function.__kwdefaults__ or {})
-    if arguments and owner is not _MISSING:
-        known[arguments[0]] = owner
+def _bound_values(function: FunctionType) -> Iterator[tuple[str, Any]]:
+    """Yield the default arguments, and the variables of enclosing functions."""
+    code = function.__code__
+    yield from zip(reversed(code.co_varnames[: code.co_argcount]), reversed(function.__defaults__ or ()), strict=False)
+    yield from (function.__kwdefaults__ or {}).items()
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-        known[name] = _MISSING
         with contextlib.suppress(ValueError):  # it has no value yet
-            known[name] = cell.cell_contents
-    return known
+            yield name, cell.cell_contents
 
 
-def _imports(code: CodeType) -> Iterator[tuple[str, Any]]:
-    """Yield the local names that `import` statements bind, with their values. Nothing is imported."""
-    module = value = _MISSING
-    for one in dis.get_instructions(code):
-        if one.opname == "IMPORT_NAME":
-            module, value = (sys.modules.get(name, _MISSING) for name in (one.argval, one.argval.partition(".")[0]))
-        elif one.opname == "IMPORT_FROM":
-            value = _attributes(module).get(one.argval, _MISSING)
-        elif one.opname in ("STORE_FAST", "STORE_DEREF") and value is not _MISSING:
-            yield one.argval, value
-            value = _MISSING
-
-
-def _expressions(code: CodeType) -> Iterator[tuple[str, bool, list[_Step]]]:
-    """Yield each variable that is loaded, whether it is global, and the attributes and keys that follow it."""
-    listed = [one for one in dis.get_instructions(code) if one.opname not in _PADDING]
-    for place, one in enumerate(listed):
-        if one.opname.startswith(_LOADS) or one.opname == "STORE_FAST_LOAD_FAST":
-            *others, name = one.argval if isinstance(one.argval, tuple) else [one.argval]
-            yield from ((other, False, []) for other in others)
-            yield name, one.opname in _LOADS[:2], list(_steps(listed, place + 1))
-
-
-def _is_call_with_key(listed: list[dis.Instruction]) -> bool:
-    """Return whether the instructions are those of `("key")` or `("key", default)`."""
-    calls = [(place, one.argval) for place, one in enumerate(listed) if one.opname == "CALL"]
-    return listed[0].opname == "LOAD_CONST" and calls[:1] in ([(1, 1)], [(2, 2)])
-
-
-def _steps(listed: list[dis.Instruction], place: int) -> Iterator[_Step]:
-    while place + 2 < len(listed):
-        one, second = listed[place : place + 2]
-        is_attribute = one.opname in ("LOAD_ATTR", "LOAD_METHOD")
-        if is_attribute and one.argval == "get" and _is_call_with_key(listed[place + 1 : place + 4]):
-            yield (second.argval,)
-            return
-        if _is_call_with_key(listed[place : place + 3]):
-            yield _Call(one.argval)
-            return
-        if is_attribute:
-            yield one.argval
-        elif one.opname == "LOAD_CONST" and (second.opname == "BINARY_SUBSCR" or second.argrepr == "[]"):
-            yield (one.argval,)
-        else:
-            return
-        place += 1 if is_attribute else 2
+@functools.cache
+def _symbols(file: str) -> dict[str, list[symtable.Symbol]]:
+    """By the name of a function. They tell a global `items` from the method `items`."""
+    found: dict[str, list[symtable.Symbol]] = defaultdict(list)
+    with contextlib.suppress(SyntaxError, ValueError):
+        tables = symtable.symtable("".join(linecache.getlines(file)), file, "exec").get_children()
+        for table in tables:
+            found[table.get_name()] += table.get_symbols()
+            tables += table.get_children()
+    return found

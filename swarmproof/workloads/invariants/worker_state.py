@@ -7,8 +7,10 @@ Running the invariant in the workers too would repeat its requests, and each wor
 """
 
 import contextlib
-import logging
-from collections.abc import Callable, Mapping
+import inspect
+import itertools
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from locust import events
@@ -16,15 +18,15 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.workloads.invariants.script_state import CONSUMED, data_variables, fingerprints
-
-logger = logging.getLogger(__name__)
+from swarmproof.workloads.invariants.script_state import ScriptState
+from swarmproof.workloads.invariants.watched_dict import WatchedDict
 
 _MESSAGE: Final = "swarmproof_invariant_state"
 _INIT: Final = "init"
 _START: Final = "start"
+_NUMBER: Final = re.compile(r"(?<![A-Za-z\d.])\d{1,30}(?![A-Za-z\d.])")
 
-#: By invariant, the result of `fingerprints`.
+#: By invariant, the fingerprints of its variables.
 _Prints = dict[str, dict[str, str]]
 
 
@@ -37,43 +39,61 @@ class WorkerState:
         self._at: dict[str, _Prints] = {}
         #: In the master: invariant, variable, the moment since which a worker has changed it, and its value there.
         self._changes: set[tuple[str, str, str, str]] = set()
+        #: Counters stay out of date when an earlier invariant has drawn from them.
+        self._counters: set[str] = set()
         prepend_listener(events.init, self._on_init)
 
-    def only_in_workers(self, invariant: str, before: Mapping[str, str]) -> list[str]:
-        """Return the variables that an invariant could not see. `before` is `take` from before it was run."""
-        # What the invariant itself has set, such as a connection or a cached token, does not depend on the users.
-        after = self.take(invariant) | {label: one for label, one in before.items() if one.startswith(CONSUMED)}
-        hidden = {
+    @contextlib.contextmanager
+    def watching(self, invariant: str, sent_headers: Collection[str]) -> Iterator[list[str]]:
+        """Surround an invariant, which fills `sent_headers`. The list then has the variables that it could not see."""
+        hidden: list[str] = []
+        if all(change[0] != invariant for change in self._changes):
+            yield hidden
+            return
+        state = ScriptState(self._functions()[invariant])
+        before = state.fingerprints
+        stale = {
             label
             for name, label, moment, digest in self._changes
             if name == invariant
-            and digest != before.get(label) == after.get(label) == self._at[moment].get(name, {}).get(label)
+            and (label in self._counters or digest != before.get(label) == self._at[moment].get(name, {}).get(label))
         }
-        return self._names(invariant, hidden)
+        known = {label: state.variables[label] for label in stale & before.keys()}
+        counters = {label: repr(value) for label, (value, *_) in known.items() if type(value) is itertools.count}
+        self._counters |= counters.keys()
+        dicts = {
+            label: WatchedDict(holder, key, value, state.texts)
+            for label, (value, _, holder, key) in known.items()
+            if isinstance(value, dict) and holder is not None and not state.texts.isdisjoint(value)
+        }
+        try:
+            yield hidden
+        finally:
+            for watched in dicts.values():
+                watched.remove()
+        for label, watched in dicts.items():
+            if not watched.is_wholly_read:
+                used = tuple(f"{label}[{key!r}]" for key in watched.looked_up)
+                stale -= {
+                    label,
+                    *(part for part in stale if part.startswith(f"{label}[") and not part.startswith(used)),
+                }
+        # What the invariant itself has set, such as a connection or a cached token, does not depend on the users.
+        after = self._prints_of(invariant)
+        stale = {label for label in stale if label in counters or before.get(label) == after.get(label)}
+        computed = set(sent_headers) - state.texts - state.dict_texts
+        stale -= {
+            label for label, was in counters.items() if _numbers_requests(was, repr(known[label].value), computed)
+        }
+        hidden += _names(stale)
 
     def variables_of(self, invariant: str) -> list[str]:
         """Return the variables of an invariant that a lost worker could have changed without reporting it."""
-        try:
-            return self._names(invariant, data_variables(self._functions()[invariant]))
-        except Exception:  # the script's objects can raise anything when they are inspected
-            return ["its variables"]
-
-    def _names(self, invariant: str, labels: set[str]) -> list[str]:
-        # The search also follows the methods of every object that it meets, whether they are called or not.
-        prefix = f"{getattr(self._functions()[invariant], '__qualname__', '')}:"
-        direct = {label for label in labels if label.startswith(prefix)}
-        return sorted({label.partition(":")[2] for label in direct or labels})
-
-    def take(self, invariant: str) -> dict[str, str]:
-        """Return the fingerprints of an invariant in this process, if a worker has changed anything that it reads."""
-        return self._prints_of(invariant) if any(change[0] == invariant for change in self._changes) else {}
+        variables = ScriptState(self._functions()[invariant]).variables.items()
+        return _names(label for label, (value, *_) in variables if not (callable(value) or inspect.ismodule(value)))
 
     def _prints_of(self, invariant: str) -> dict[str, str]:
-        try:
-            return fingerprints(self._functions()[invariant])
-        except Exception:  # the script's objects can raise anything when they are inspected
-            logger.warning("could not find out which variables the invariant %r reads", invariant, exc_info=True)
-            return {}
+        return ScriptState(self._functions()[invariant]).fingerprints
 
     def _prints(self) -> _Prints:
         return {name: self._prints_of(name) for name in self._functions()}
@@ -95,11 +115,11 @@ class WorkerState:
 
     def _on_test_stop(self, **_: Any) -> None:
         changes = [
-            (name, label, moment, digest)
+            (name, label, moment, now.get(label, ""))
             for name, now in self._prints().items()
-            for label, digest in now.items()
             for moment, then in self._at.items()
-            if then.get(name, {}).get(label) != digest
+            for label in now.keys() | then.get(name, {}).keys()
+            if then.get(name, {}).get(label) != now.get(label)
         ]
         if changes:
             with contextlib.suppress(RPCError):  # the master then counts this worker as lost
@@ -107,3 +127,14 @@ class WorkerState:
 
     def _on_changes(self, msg: Any, **_: Any) -> None:
         self._changes.update(map(tuple, msg.data))
+
+
+def _numbers_requests(before: str, after: str, headers: Iterable[str]) -> bool:
+    """Return whether all that was drawn between two `repr`s of an `itertools.count` was sent in headers, as ids are."""
+    start, stop = ([int(digits) for digits in _NUMBER.findall(text)] for text in (before, after))
+    sent = {int(digits) for header in headers for digits in _NUMBER.findall(header)}
+    return bool(start and stop and start < stop) and sent.issuperset(range(start[0], stop[0], *start[1:]))
+
+
+def _names(labels: Iterable[str]) -> list[str]:
+    return sorted({label.partition(":")[2] for label in labels})

@@ -32,6 +32,9 @@ for name, function in {
     "unknown loose": lambda client: (page := client.get("/status/404")).status_code < 500 and "x" not in page.text,
     "unknown wants 200": lambda client: client.get("/status/403").status_code == 200,
     "unknown ignored denial": lambda client: [client.post("/status/401")] != [],
+    "unknown JSON login": lambda client: client.get("/gate").json().get("rows", []) == [],
+    "unknown write turned away": lambda client: client.post("/closed").ok,
+    "valid write to a new object": lambda client: client.post("/checkout").ok,
     "valid rows": lambda client: all(row > 0 for row in client.get("/rows").json()["rows"]),
     "valid moved": lambda client: 0 not in client.get("/old/rows").json()["rows"],
     "valid alias": lambda client: 0 not in client.get("/latest").json()["rows"],
@@ -55,6 +58,8 @@ for name, function in {
     "valid writes": lambda client: client.post("/once").ok and client.get("/instances/healthy-changing").ok,
 }.items():
     invariant(name)(function)
+
+invariant("valid declared", redirects=["/back-soon.*"])(lambda client: "Wait" in client.get("/away").text)
 
 
 @invariant("unknown skipped")

@@ -7,9 +7,12 @@ load balancer. The second instance has a negative stock, unless the case begins 
 import json
 import sys
 import threading
+import time
 from collections import Counter
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+
+from tests.ground_truth.invariants.words import rename
 
 REDIRECTS = {
     "/private": "/accounts/login/?next=/private",
@@ -18,6 +21,9 @@ REDIRECTS = {
     "/old/rows": "/rows",
     "/latest": "/rows",
     "/form": "/rows",
+    "/buy": "/thanks",
+    "/checkout": "/receipts/{}",
+    "/gate": "/denied",
     "/register": "/accounts/login/",
 }
 PAGES = ("/accounts/login/", "/maintenance", "/back-soon.html")
@@ -34,12 +40,19 @@ class Handler(BaseHTTPRequestHandler):
 
     def answer(self) -> None:
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        path = self.path.partition("?")[0]
+        path = rename(self.path.partition("?")[0])
         kind, _, case = path[1:].partition("/")
         status, body = 200, {"rows": [1, 2]}
         with lock:
             if path in REDIRECTS:
                 status = 302
+                turns["sold"] += path in ("/buy", "/checkout")
+            elif path == "/sales":
+                body = {"sold": turns["sold"]}
+            elif path == "/clock":
+                body = {"now": int(time.time())}
+            elif path == "/denied":
+                body = {}
             elif kind == "status":
                 status, body = int(case), {"error": "no"}
             elif kind in ("instances", "requests"):
@@ -50,10 +63,10 @@ class Handler(BaseHTTPRequestHandler):
                 status = 429 if "limited" in case and self.turn >= RATE_LIMIT else 200
             with Path(sys.argv[1]).open("a") as log:
                 print(json.dumps({"method": self.command, "path": path, "status": status} | body), file=log)
-        content = b"<html>Wait</html>" if path in PAGES else json.dumps(body).encode()
+        content = b"<html>Wait</html>" if path in PAGES else json.dumps(rename.members(body)).encode()
         self.send_response(status)
         if path in REDIRECTS:
-            self.send_header("Location", REDIRECTS[path])
+            self.send_header("Location", rename(REDIRECTS[path]).format(turns["sold"]))
         self.send_header("Content-Type", "text/html" if path in PAGES else "application/json")
         self.send_header("Content-Length", str(len(content)))
         self.end_headers()

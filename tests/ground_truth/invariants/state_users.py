@@ -1,6 +1,8 @@
 """A locustfile whose invariants read objects of libraries. Each name begins with the right verdict with workers."""
 
 import io
+import itertools
+import json
 import logging
 import os
 import random
@@ -27,6 +29,12 @@ text, tree, headers = io.StringIO(), Element("sold"), Message()
 session, pool = requests.Session(), urllib3.PoolManager()
 lock, dice, logger, path = threading.Lock(), random.Random(), logging.getLogger("shop"), Path(os.environ["DATABASE"])
 on_disk: Any = None
+ids, items, empty = itertools.count(), list[int](), dict[int, int]()
+state, VERSION, versions = {"path": "/rows", "rows": 0}, {"Version": "0"}, itertools.count()
+
+
+def with_id() -> dict[str, str]:
+    return {"X-Request-Id": f"r-{next(ids)}"}
 
 
 @events.init.add_listener
@@ -45,6 +53,18 @@ for name, function in {
     "unknown buffer": lambda: not text.getvalue(),
     "unknown native object": lambda: len(tree) == 0,
     "unknown python object": lambda: not headers.keys(),
+    "valid request id": lambda client: client.get("/rows", headers=with_id()).ok,
+    "invalid request id": lambda client: not client.get("/rows", headers=with_id()).json(),
+    "unknown same counter": lambda: next(ids) < 5,
+    "unknown constant header": lambda client: client.get("/rows", headers=VERSION).ok and next(versions) == 0,
+    "unknown empty dict": lambda: not empty,
+    "valid other key": lambda client: bool(client.get(state["path"]).json()["rows"]),
+    "valid key of a class": lambda client: client.get(Customer.state["path"]).ok,
+    "unknown key": lambda: state["rows"] == 0,
+    "unknown all keys": lambda: state["path"] != "" and not all(state[key] for key in state),
+    "unknown server's key": lambda client: not any(state[key] for key in client.get(state["path"]).json()),
+    "unknown serialized": lambda: state["path"] != "" and ": 0" in json.dumps(state),
+    "valid method": lambda client: bool(client.get("/rows").json().items()),
     "valid setting": lambda: os.environ["DATABASE"] == os.getenv("DATABASE", "") == os.environ.get("DATABASE", ""),
     "valid constants": lambda: not constants.execute("SELECT * FROM sold").fetchall(),
     "valid file": lambda: bool(on_disk.execute("SELECT * FROM sold").fetchall()),
@@ -53,8 +73,11 @@ for name, function in {
 }.items():
     invariant(name)(function)
 
+invariant("valid declared", shares=["ids"])(lambda client: client.get("/rows", params={"id": next(ids)}).ok)
+
 
 class Customer(HttpUser):
+    state = state
     wait_time = constant(0.02)
 
     @task
@@ -62,7 +85,9 @@ class Customer(HttpUser):
         self.client.post("/private", name="diverted")
         session.post(f"{self.host}/form")
         pool.request("GET", f"{self.host}/rows")
-        self.client.post("/form")
+        self.client.post("/form", headers=with_id())
+        items.append(next(versions))
+        empty[1] = state["rows"] = 1
         with lock:
             logger.debug("%s %s", dice.gauss(), path.exists())
         os.environ["SOLD"] = "1"

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from contextlib import closing
@@ -10,13 +11,19 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.harness import DEADLINE_S
+from tests.ground_truth.invariants.words import WORDS
+from tests.ground_truth.renaming import SEED_VARIABLE, Renaming
 from tests.support.processes import ROOT, Process
 
 pytestmark = pytest.mark.further
 
 HERE = Path(__file__).parent
+EXTENDED = pytest.mark.extended
 
 
 class Run(NamedTuple):
@@ -41,17 +48,20 @@ class Run(NamedTuple):
         assert {name: found for name, found in self.invariants.items() if found != name.split()[0]} == {}
 
 
-def run(folder: Path, locustfile: str, *, workers: int = 0, target: str = "") -> Run:
+def run(folder: Path, locustfile: str, *, workers: int = 0, target: str = "", seed: int | None = None) -> Run:
+    rename, script = Renaming(WORDS, seed), folder / locustfile
+    script.write_text(re.sub(r'"[^"\n]*"', lambda text: rename(text[0]), (HERE / locustfile).read_text()))
     log, port = folder / "served.jsonl", str(free_ports(1)[0])
     ports = ["--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
     environment = os.environ | {
         "PYTHONPATH": os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH")])),
         "no_proxy": "127.0.0.1",
         "DATABASE": str(folder / "script.db"),
-        "TARGET": target,
+        "TARGET": rename(target),
     }
-    with closing(Process([sys.executable, str(HERE / "server.py"), str(log)])) as server:
-        command = [sys.executable, "-m", "locust", "-f", str(HERE / locustfile), "--headless", "-u3", "-r3"]
+    variables = [f"PYTHONPATH={ROOT}", *([] if seed is None else [f"{SEED_VARIABLE}={seed}"])]
+    with closing(Process(["env", *variables, sys.executable, str(HERE / "server.py"), str(log)])) as server:
+        command = [sys.executable, "-m", "locust", "-f", str(script), "--headless", "-u3", "-r3"]
         command += ["-H", f"http://127.0.0.1:{int(server.read_line())}"]
         command += ["--processes", str(workers), *ports] if workers else []
         done = subprocess.run(
@@ -86,14 +96,45 @@ def test_an_invariant_that_writes_runs_once(reading: Run) -> None:
     assert omitted == {"valid remembers", "valid other session", "valid sql", "valid limited"}
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize(("target", "workers"), [("private", 0), ("form", 0), ("closed", 1), ("register", 0)])
-def test_writes_that_end_at_a_login_page_test_nothing(tmp_path: Path, target: str, workers: int) -> None:
-    done = run(tmp_path, "writing_users.py", workers=workers, target=f"/{target}")
-    assert {(one["path"], one["status"]) for one in done.served if one["method"] == "POST"} == {(f"/{target}", 302)}
-    is_stored = target in ("form", "register")
+@pytest.mark.parametrize("seed", [pytest.param(1, marks=pytest.mark.further), pytest.param(2, marks=EXTENDED)])
+def test_other_words_give_the_same_verdicts(tmp_path: Path, seed: int) -> None:
+    run(tmp_path, "reading_users.py", seed=seed).assert_verdicts_as_named()
+
+
+#: The path of the writes, the number of workers, and whether the server accepts them.
+WRITES = [
+    ("private", 0, False),
+    ("closed", 1, False),
+    ("status/409", 0, False),
+    ("status/200", 0, True),
+    ("form", 0, True),
+    ("register", 0, True),
+    ("buy", 1, True),
+    ("checkout", 0, True),
+]
+
+
+@pytest.mark.parametrize(
+    ("target", "workers", "is_stored", "seed"),
+    [
+        pytest.param("gate", 0, False, 1, marks=pytest.mark.further),
+        *(pytest.param(*case, seed, marks=EXTENDED) for number, case in enumerate(WRITES) for seed in (None, number)),
+    ],
+)
+def test_writes_that_are_turned_away_test_nothing(
+    tmp_path: Path, target: str, workers: int, is_stored: bool, seed: int | None
+) -> None:
+    done = run(tmp_path, "writing_users.py", workers=workers, target=f"/{target}", seed=seed)
+    assert {line["path"] for line in done.served if line["method"] == "POST"} == {f"/{target}", "/session", "/away"}
+    assert set(done.invariants.values()) == {"valid" if is_stored else "unknown"}
     assert done.verdict["verdict"] == ("valid" if is_stored else "unknown")
     assert ("untested invariants" in done.kinds) != is_stored
+    records = RunDirectory(tmp_path / "runs" / "latest")
+    effects = read_run_info(records).load_effects
+    assert effects
+    assert (len(effects.setup), effects.has_changed_pages) == (3, target == "buy")
+    diverted = LatencyStore.load(records).evidence.diverted.keys() - effects.setup
+    assert len(diverted) == (9 if done.requests_to(f"/{target}")[0]["status"] == 302 else 0)
 
 
 @pytest.mark.extended
@@ -108,4 +149,4 @@ def test_state_of_workers_in_objects_of_libraries_is_unknown(tmp_path: Path) -> 
 @pytest.mark.extended
 def test_without_workers_the_same_invariants_see_the_state(tmp_path: Path) -> None:
     found = run(tmp_path, "state_users.py").invariants
-    assert found == {name: "invalid" if name.startswith("unknown") else "valid" for name in found}
+    assert found == {name: "invalid" if name.startswith(("unknown", "invalid")) else "valid" for name in found}

@@ -8,11 +8,20 @@ import locust
 import swarmproof
 from tests.ground_truth.invariants.load import task_done
 
-swarmproof.invariant("rows")(lambda client: client.get("/rows").ok)
+DECLARED = ["/accounts/login/"] if os.environ["TARGET"] == "/register" else []
+
+swarmproof.invariant("pages", redirects=DECLARED)(lambda client: client.get("/rows").ok and client.get("/clock").ok)
+if os.environ["TARGET"] != "/checkout":
+    swarmproof.invariant("count")(lambda client: client.get("/sales").json()["sold"] >= 0)
+
+
+def enter(user: Any) -> None:
+    user.client.post("/away", name=f"{type(user).__name__} enters")
 
 
 def order(user: Any) -> None:
     path, name = os.environ["TARGET"], type(user).__name__
+    user.client.post("/session")
     user.client.post(path, name=name)
     user.client.post(path, name=f"{name} unfollowed", allow_redirects=False)
     with user.client.post(path, name=f"{name} caught", catch_response=True):
@@ -22,11 +31,14 @@ def order(user: Any) -> None:
 
 class Stock(locust.HttpUser):
     tasks, wait_time = (order,), locust.constant(0.05)
+    on_start = enter
 
 
 class Fast(locust.FastHttpUser):
     tasks, wait_time = (order,), locust.constant(0.05)
+    on_start = enter
 
 
 class Ours(swarmproof.FastHttpUser):
     tasks, wait_time = (order,), locust.constant(0.05)
+    on_start = enter

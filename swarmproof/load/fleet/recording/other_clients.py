@@ -18,7 +18,7 @@ from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.blocked_users import note_activity
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
-from swarmproof.load.locust_adapter.http_clients.diversions import was_diverted
+from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
@@ -91,8 +91,8 @@ class OthersRequests:
         note_loss(getcurrent(), now_ns if exception else None)
         if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
             recorder.evidence.refused[shortage] += 1
-        if not exception and response is not None and was_diverted(url or name, response):
-            recorder.evidence.count_diversion(operation)
+        if Diversions.are_counted and not exception and response is not None and (place := diversion_of(url, response)):
+            recorder.evidence.count_diversion(operation, place)
         outcome = FAILED if exception else OK
         if not exception and isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code:
             outcome = NO_RESPONSE

@@ -3,6 +3,9 @@
 They get a short time to reach it, and are reported if they do not. Other background work is left alone: whatever has no
 `assert` ahead, a monitor that repeats its checks in a loop, and a request in flight, which has rules of its own.
 Under Locust, a thread is a greenlet too.
+
+Only its source tells a thread that sleeps before a check from one that sleeps before it renews a token. Reporting
+every running thread would make the second UNKNOWN, and reporting none would pass a check that never ran.
 """
 
 import ast

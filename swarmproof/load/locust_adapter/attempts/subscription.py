@@ -36,3 +36,9 @@ def _observe_locusts_clients() -> None:
     observe_locusts_libraries()
     observe_sockets()
     events.test_start.add_listener(lambda **_: observe_imported_clients())
+
+
+def unsubscribe(listener: Listener, moment: Moment = Moment.ENDED) -> None:
+    """A listener may call this itself. Without listeners, clients build no records."""
+    if others := [other for other in LISTENERS.pop(moment, ()) if other != listener]:
+        LISTENERS[moment] = others

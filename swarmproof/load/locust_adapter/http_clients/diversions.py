@@ -1,36 +1,41 @@
-"""Redirects to a login, maintenance or error page, which clients count as successes although nothing was done."""
+"""Redirects to an unrelated page. Clients count them as successes, although that page may be a login or an error."""
 
-import re
-from typing import Any, Final
+import functools
+from typing import Any
 from urllib.parse import urljoin, urlsplit
 
-_WORD: Final = re.compile(
-    r"/(?:(?:wp-)?log[-_]?[io]n|sign[-_]?in|sso|o?auth2?|authori[sz]e|authenticate|sessions?/new"
-    r"|(?:under[-_]?)?maintenance|unavailable|error|(?:access[-_]?)?denied|forbidden|unauthori[sz]ed|40[134]|50[03])"
-)
-#: A whole segment of the path, or the first label of the host.
-_BARRIER: Final = re.compile(_WORD.pattern + r"(?:\.\w+)?(?=[/;])", re.IGNORECASE)
-#: These lead to the login page when they succeed.
-_ACCOUNT: Final = re.compile(r"regist(?:er|ration)|sign[-_]?(?:up|out)|log[-_]?out|password|activat", re.IGNORECASE)
+
+class Diversions:
+    #: Only the checks of invariants use them, so other scripts are spared the cost.
+    are_counted = False
 
 
-def is_diverted(asked: str, reached: str) -> bool:
-    """Return whether a request for the URL `asked` was turned away, if redirects led it to `reached`."""
-    if not _WORD.search(f"/{reached.lower()}"):  # parsing the URLs is slow
-        return False
+@functools.lru_cache(maxsize=1024)
+def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
+    """Return the path of the URL `reached`, or "" if it belongs to the URL `asked`.
+
+    These belong to `/shop/orders`: another address of it (`/v2/orders/`), an object in it (`/shop/orders/17`), and,
+    unless the page was to be read, what contains it (`/shop`).
+    """
     try:
-        first, last = urlsplit(asked), urlsplit(urljoin(asked, reached))
+        paths = [urlsplit(url).path.partition(";")[0] for url in (asked, urljoin(asked, reached))]
     except ValueError:
-        return False
-    before, after = (set(_BARRIER.findall(f"/{one.netloc.partition('.')[0]}{one.path}/")) for one in (first, last))
-    return bool(after - before) and not _ACCOUNT.search(first.path)
+        return ""
+    first, last = ([part.partition(".")[0] for part in path.split("/") if part] for path in paths)
+    is_object = len(last) > 1 and last[:-1] in (first, first[:-1]) and last[-1].isdigit()
+    is_container = bool(last) and first[: len(last)] == last and not is_read
+    return "" if first[-1:] == last[-1:] or is_object or is_container else paths[1] or "/"
 
 
-def was_diverted(asked: object, response: Any) -> bool:
+def diversion_of(asked: object, response: Any) -> str:
     """The same for the `url` and `response` of a `request` event, whether or not the client followed the redirect."""
     try:
         is_unfollowed = 300 <= response.status_code < 400
+        if not asked:
+            asked = (response.history or [response])[0].url
         reached = str(response.headers.get("location") or "" if is_unfollowed else response.request.url)
     except Exception:  # a script can pass anything as its response
-        return False
-    return reached != asked and is_diverted(str(asked), reached)
+        return ""
+    if reached == asked or (not is_unfollowed and reached.startswith(f"{asked}?")):  # parsing is slow
+        return ""
+    return diversion(str(asked), reached)

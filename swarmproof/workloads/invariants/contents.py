@@ -1,16 +1,28 @@
-"""Tells what the objects of libraries are: data in this process, clients of data elsewhere, or tools without data."""
+"""Tells what an object holds: data in this process, or none, as with tools and clients of data elsewhere."""
 
 import contextlib
 import gc
+import inspect
 import io
+import os
 import re
+import site
 import sys
-from collections import deque
-from collections.abc import Iterator
-from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, ModuleType
-from typing import Any, Final
+import sysconfig
+import threading
+from collections import defaultdict, deque
+from collections.abc import Iterator, Mapping
+from numbers import Number
+from pathlib import Path
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType, ModuleType
+from typing import Any, Final, cast
 from weakref import ReferenceType
 
+from gevent.event import Event
+
+#: Library classes that only hold data, in their attributes.
+_HOLDERS: Final = ("queue", "collections", "argparse", "types")
+_LIBRARIES: Final = (sysconfig.get_path("stdlib"), *site.getsitepackages(), str(Path(__file__).parents[2]))
 #: Using their objects changes them, but they keep no results. Locust and swarmproof inform the master themselves.
 _TOOLS: Final = frozenset(
     {"asyncio", "concurrent", "faker", "gevent", "greenlet", "jinja2", "locust", "logging", "multiprocessing"}
@@ -31,6 +43,62 @@ _HARMLESS: Final = frozenset(
     | {"thread", "threading", "time", "types", "typing", "urllib.parse", "uuid", "xml", "argparse"}
     | {"bs4", "gevent", "jsonschema", "lxml", "numpy", "pydantic", "pydantic_core", "pytest", "swarmproof"}
 )
+
+
+def is_of_script(value: Any) -> bool:
+    """Return whether a module, function, class or instance is defined by the script."""
+    if isinstance(value, ModuleType):
+        return _is_script(vars(value).get("__file__"))
+    if isinstance(value, FunctionType):
+        return _is_script(value.__code__.co_filename)
+    return _is_script_class(value if isinstance(value, type) else type(value))
+
+
+def parts_of(value: Any) -> list[Any] | None:
+    """Return the contents of a container or of an object of the script, and None for other objects."""
+    kind = type(value)
+    if value is sys.modules or isinstance(value, FunctionType | MethodType):
+        return [os.environ] if value is os.getenv else []
+    if isinstance(value, dict) or value is os.environ:
+        table = entries(value)
+        return [*table.keys(), *table.values()]
+    if isinstance(value, list | tuple | set | frozenset | deque):
+        return list(value)
+    if kind.__module__ in ("numpy", "array") and hasattr(value, "tobytes"):
+        return [value.tobytes()]
+    if isinstance(value, threading.Event | Event):
+        return [value.is_set()]
+    if "queue" in kind.__module__ and hasattr(value, "queue"):
+        return list(value.queue)
+    if not (is_of_script(value) or kind.__module__ in _HOLDERS):
+        return None
+    slots = [name for base in kind.__mro__ for name, one in vars(base).items() if inspect.ismemberdescriptor(one)]
+    fields = {name: getattr(value, name, None) for name in slots if not name.startswith("__")} | dict(attributes(value))
+    own = [part for name, one in fields.items() if not name.startswith("__") for part in (name, one)]
+    return [*own, *(base for base in (value if isinstance(value, type) else kind).__mro__ if _is_script_class(base))]
+
+
+def entries(table: Mapping[Any, Any]) -> Mapping[Any, Any]:
+    """Leave out the empty entries of a defaultdict, which are added by reading it."""
+    if not isinstance(table, defaultdict):
+        return table
+    return {key: one for key, one in table.items() if not isinstance(one, Number | str | list | set | dict) or one}
+
+
+def attributes(value: Any) -> Mapping[str, Any]:
+    try:
+        return cast("Mapping[str, Any]", vars(value))
+    except TypeError:
+        return {}
+
+
+def _is_script(file: object) -> bool:
+    return isinstance(file, str) and not file.startswith((*_LIBRARIES, "<frozen"))
+
+
+def _is_script_class(kind: type) -> bool:
+    module = sys.modules.get(kind.__module__)
+    return module is None or _is_script(vars(module).get("__file__"))
 
 
 class LibraryObjects:

@@ -1,0 +1,62 @@
+"""A function's fingerprints change exactly if its result does."""
+
+import sys
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+from swarmproof.workloads.invariants.script_state import ScriptState
+
+SCRIPT = """
+import dataclasses, functools, queue, types
+
+@dataclasses.dataclass
+class Totals:
+    sold: int = 0
+    title: str = "totals"
+    def read(self): return self.sold
+    @property
+    def twice(self): return 2 * self.sold
+
+class Derived(Totals):
+    def read(self): return super().read()
+
+class Reader:
+    def __init__(self): self.seen = count
+    def __call__(self): return count
+
+def helper(given): return given.sold
+@functools.lru_cache(0)
+def wrapped(): return count
+
+count = 0
+totals, derived, reader, jobs = Totals(), Derived(), Reader(), queue.Queue()
+nested, bound, table = types.SimpleNamespace(inner=totals), totals.read, {"read": wrapped}
+
+def task():
+    global count
+    totals.sold = derived.sold = count = Reader.late = 1
+    jobs.put(1)
+"""
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        *("totals.title", "nested.inner.title", "'a'.count('a')", "totals.twice", "derived.read()", "bound()"),
+        *("(totals.title, helper(totals))", "(totals.title, dataclasses.asdict(totals))", "totals == Totals()"),
+        *("reader()", "Reader().seen", "wrapped()", "table['read']()", "jobs.qsize()", "nested.inner.sold"),
+        *("hasattr(Reader, 'late')", "[count for _ in 'a']", "getattr(totals, 'sold')", "str(totals)"),
+    ],
+)
+def test_a_change_is_seen_if_it_matters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, expression: str) -> None:
+    path, script = tmp_path / "script.py", ModuleType("script")
+    path.write_text(f"{SCRIPT}\ndef check(): return {expression}\n")
+    script.__file__ = str(path)
+    monkeypatch.setitem(sys.modules, "script", script)
+    SourceFileLoader("script", str(path)).exec_module(script)
+    result, fingerprints = script.check(), ScriptState(script.check).fingerprints
+    script.task()
+    assert (ScriptState(script.check).fingerprints == fingerprints) == (script.check() == result)
