@@ -141,7 +141,7 @@ def _lost_with_the_power(case: Case, leaders: list[Leader], node: str, present: 
 
 
 def _victims(fault: FaultRecord) -> list[str]:
-    return [name.strip().rpartition("-")[2] for name in fault.chosen.split(",")]
+    return [name.rpartition("-")[2] for name in fault.members]
 
 
 def _faults_of(case: Case, node: str, until_ns: int | None) -> list[FaultRecord]:

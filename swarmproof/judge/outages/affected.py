@@ -98,7 +98,7 @@ class Clients:
         return Affected((), bool(hit) and all(target.protocol == WITH_HISTORY for target in hit))
 
     def _hit_by(self, fault: FaultRecord) -> list[_Target]:
-        chosen = {name.strip() for name in fault.chosen.split(",")}
+        chosen = set(fault.members)
         return [target for target in self._targets if target.members & chosen]
 
     def _is_unused(self, target: _Target) -> bool:
