@@ -13,6 +13,7 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from importlib.util import find_spec
 from pathlib import Path
+from types import ModuleType
 
 import gevent
 import requests
@@ -298,6 +299,14 @@ def other_clients(shop, orders):
     with orders.write() as ref, measure("SDK", "order"):
         shop.send(ref, 200)
         raise ValueError
+
+
+@case("ok", ["requests"])
+def package_named_like_a_client(_shop, orders):
+    package = sys.modules["http_settings"] = ModuleType("http_settings")
+    exec("def store(ref): pass", vars(package))  # noqa: S102
+    with orders.write() as ref:
+        package.store(ref)
 
 
 @case("ok fail info", ["http"])
