@@ -143,11 +143,12 @@ class BlockTrace(NamedTuple):
 
     def pack(self) -> str:
         """Return the stored form. It leaves out the later fields if all have their defaults, as most do."""
-        rows = []
+        rows = []  # joined here, because the encoder takes several times as long for a list as for a string
         for method, path, delivery, status, answer, *rest in self.attempts:
-            row: list[Any] = [method, path, _DELIVERIES.index(delivery), status]
-            rows.append([*row, _ANSWERS.index(answer), *rest] if answer or any(rest) else row)
-        return _encode([rows, *self[1:-1]] if any(self[1:-1]) else [rows])
+            more = f",{_ANSWERS.index(answer)},{_encode(rest)[1:-1]}" if answer or any(rest) else ""
+            rows.append(f"[{_encode(method)},{_encode(path)},{_DELIVERIES.index(delivery)},{status or 'null'}{more}]")
+        ending = f",{_encode(self[1:-1])[1:-1]}" if any(self[1:-1]) else ""
+        return f"[[{','.join(rows)}]{ending}]"
 
     @classmethod
     def unpack(cls, packed: str) -> "BlockTrace":
