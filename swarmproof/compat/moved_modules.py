@@ -534,7 +534,7 @@ MOVED = {
     "swarmproof.workloads.ledger._edits": "swarmproof.workloads.ledger.recording.edits",
     "swarmproof.workloads.ledger._entries": "swarmproof.workloads.ledger.checking.entries",
     "swarmproof.workloads.ledger._entry_audit": "swarmproof.workloads.ledger.checking.entry_audit",
-    "swarmproof.workloads.ledger._entry_evidence": "swarmproof.workloads.ledger.checking.entry_evidence",
+    "swarmproof.workloads.ledger._entry_evidence": "swarmproof.workloads.ledger.checking.evidence",
     "swarmproof.workloads.ledger._excuses": "swarmproof.workloads.ledger.checking.excuses",
     "swarmproof.workloads.ledger._expectations": "swarmproof.workloads.ledger.readers.expectations",
     "swarmproof.workloads.ledger._graphql": "swarmproof.records.tracking.graphql",

@@ -1,10 +1,15 @@
-"""The released functions for the descriptions of blocks, which are `BlockTrace`s now."""
+"""The released functions that describe a ledger's blocks and violations."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
+from swarmproof.judge.checker import Asked
+from swarmproof.judge.run_events import Ints
 from swarmproof.records.histories.block_traces import BlockTrace
 from swarmproof.records.histories.ledgers import trace_of
+from swarmproof.workloads.ledger.checking.evidence import details
+from swarmproof.workloads.ledger.checking.findings import Finding
+from swarmproof.workloads.ledger.history import Writes
 
 
 def describe(attempts: Sequence[Any]) -> str:
@@ -15,3 +20,12 @@ def describe(attempts: Sequence[Any]) -> str:
 def had_success(description: str) -> bool:
     """Whether a text of `describe` has a 2xx that the script did not fail."""
     return any(attempt.is_success for attempt in trace_of(description).attempts)
+
+
+def violations(writes: Writes, copies: Ints, by_kind: Mapping[str, Ints], asked: Asked) -> dict[str, Any]:
+    """Refs, timeline marks and examples. `by_kind` holds row numbers."""
+    findings = {}
+    for kind, rows in by_kind.items():
+        steps = {row: writes.as_step(row) for row in sorted(rows.tolist(), key=writes.call_ns.__getitem__)}
+        findings[kind] = [Finding(kind, step.key, row, step, step) for row, step in steps.items()]
+    return details(writes, copies, findings, asked)

@@ -148,6 +148,7 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "core.redaction.streams": _in("load.locust_adapter.runtime.logs", "redact_streams"),
     "load.locust_adapter.attempts.subscription": _in("workloads.ledger.recording.blocks", "observe_from_test_start"),
+    "workloads.ledger.checking.evidence": _in("compat.aliases.ledger_texts", "violations"),
     "workloads.ledger.readers.reading": {"LedgerAuditor": ":LedgerFinalReader"},
     "running.reads.read_back": _in(
         "compat.aliases.final_reads", "READ_WITHIN_S REPLY_WITHIN_S RETRY_AFTER_S keys_of read_everything"

@@ -10,24 +10,13 @@ import numpy as np
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import (
-    SAW,
-    STOPPED,
-    Reading,
-)
+from swarmproof.records.histories.ledgers import SAW, STOPPED, Reading
 from swarmproof.workloads.ledger.checking.entries import Entries
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit, release_deleted, reopen_deletions
-from swarmproof.workloads.ledger.checking.findings import (
-    WRITE_KINDS,
-    Finding,
-)
+from swarmproof.workloads.ledger.checking.findings import WRITE_KINDS, Finding
 from swarmproof.workloads.ledger.checking.injected import reopen_steps
 from swarmproof.workloads.ledger.checking.tally import Tally, tally
-from swarmproof.workloads.ledger.history import (
-    INDETERMINATE,
-    LedgerHistory,
-    ReadProblem,
-)
+from swarmproof.workloads.ledger.history import INDETERMINATE, LedgerHistory, ReadProblem
 
 
 class Audit:

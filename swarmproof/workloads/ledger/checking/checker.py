@@ -12,18 +12,11 @@ from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.verdict import Check
-from swarmproof.records.histories.ledgers import (
-    DECLARE,
-    PROOF,
-)
+from swarmproof.records.histories.ledgers import DECLARE, PROOF
 from swarmproof.workloads.ledger.checking import acknowledgements, doubts
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
-from swarmproof.workloads.ledger.checking.findings import (
-    Cause,
-    Doubt,
-    conclude,
-)
+from swarmproof.workloads.ledger.checking.findings import Cause, Doubt, conclude
 from swarmproof.workloads.ledger.checking.resource_checks import resource_checks, resource_doubts
 from swarmproof.workloads.ledger.checking.summary import as_check
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in

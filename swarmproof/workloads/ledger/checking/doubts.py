@@ -5,10 +5,7 @@ from collections.abc import Iterator
 
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.entry_values import WHOLE, label_of
-from swarmproof.records.histories.ledgers import (
-    CHANGE,
-    SAW,
-)
+from swarmproof.records.histories.ledgers import CHANGE, SAW
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.findings import (

@@ -14,14 +14,7 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools, Ints
 from swarmproof.records.histories.entry_values import digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
-from swarmproof.workloads.ledger.history import (
-    ACKNOWLEDGED,
-    INDETERMINATE,
-    REFUSED,
-    LedgerHistory,
-    Step,
-    Writes,
-)
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
 
 _KINDS: Final = {WRITE: 0, CHANGE: 1, DELETE: 2, SAW: 3}
 

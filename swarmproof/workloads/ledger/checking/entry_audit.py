@@ -26,15 +26,7 @@ from swarmproof.workloads.ledger.checking.findings import (
 )
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
-from swarmproof.workloads.ledger.history import (
-    ACKNOWLEDGED,
-    INDETERMINATE,
-    REFUSED,
-    FinalRead,
-    LedgerHistory,
-    Step,
-    Writes,
-)
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
 
 _NULL: Final = values_of(None)
 #: A step that is in flight when a fault begins has been sent at most so long before.
@@ -66,7 +58,7 @@ class EntryAudit:
     def __init__(self, entries: Entries, writes: Writes, ledger: LedgerHistory, counted: Tally, asked: Asked) -> None:
         assert ledger.read is not None
         self._entries, self._writes, self._counted, self._asked = entries, writes, counted, asked
-        self._read: FinalRead = ledger.read
+        self._read = ledger.read
         self._listed_before = set(ledger.read.how.listed_before)
         self._is_follower = ledger.follows is not None
         self._within_ns = int((ledger.within_s or 0) * 1e9)
@@ -81,7 +73,8 @@ class EntryAudit:
         self.maybe_deleted = 0
         exists, self._finals = self._final_state()
         #: By step. Like `_finals`, it loses the values of reads that may not show their entry.
-        self._values = np.where(entries.of_kind(SAW) & self._is_follower, None, entries.values)
+        self._values = entries.values.copy()
+        self._values[entries.of_kind(SAW) & self._is_follower] = None
         found: list[Finding] = []
         for number in np.flatnonzero(self._has_unclear_existence(exists)).tolist():
             found += self._check_existence(number, bool(exists[number]))
@@ -104,10 +97,8 @@ class EntryAudit:
         exists = np.append(self._counted.copies[rows], [self._read.counts[key] for key in foreign]) > 0
         if self._counted.by_id:
             keys = [self._writes.ids[row] or self._writes.refs[row] for row in rows.tolist()] + foreign
-        shown = self._read.field_values
-        return exists, [
-            shown.get(key) if is_there else None for key, is_there in zip(keys, exists.tolist(), strict=True)
-        ]
+        shown = zip(map(self._read.field_values.get, keys), exists.tolist(), strict=True)
+        return exists, [values if is_there else None for values, is_there in shown]
 
     def _has_unclear_existence(self, exists: Bools) -> Bools:
         """Mark all entries but those that every read found until the end, or until an acknowledged deletion."""
@@ -204,14 +195,10 @@ class EntryAudit:
 
     def _last_reads(self, number: int) -> dict[str, dict[str, int]]:
         """Return, by field and digest, when the last read began that showed it. The latest come first."""
-        reads = [
-            (values, step.call_ns if step.kind == SAW else LARGEST)
-            for step, values in self.values.reads_of(self._entries[number], number)
-        ]
         last: dict[str, dict[str, int]] = defaultdict(dict)
-        for values, call_ns in reversed(reads):
+        for step, values in reversed(self.values.reads_of(self._entries[number], number)):
             for name, token in fields_of(values):
-                last[name].setdefault(digest_of(token), call_ns)
+                last[name].setdefault(digest_of(token), step.call_ns if step.kind == SAW else LARGEST)
         return last
 
     def has_caught_up(self, stale: Finding) -> bool:

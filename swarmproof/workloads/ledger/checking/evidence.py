@@ -5,10 +5,14 @@ from typing import Any, Final
 
 import numpy as np
 
+from swarmproof.core.redaction import redact
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
-from swarmproof.records.histories.ledgers import SAW
+from swarmproof.judge.verdict import grouped
+from swarmproof.records.histories.entry_values import WHOLE, label_of
+from swarmproof.records.histories.ledgers import DELETE, SAW, WRITE
+from swarmproof.workloads.ledger.checking.findings import REFUSED_EDITS, WRITE_KINDS, Finding
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
 
 #: For each kind of violation. Beyond `MAX_MARKS`, a mark stands for all writes in a short period.
@@ -43,15 +47,14 @@ def at_risk(writes: Writes, asked: Asked, steps: Sequence[Step] = ()) -> list[di
     ]
 
 
-def violations(writes: Writes, copies: Ints, by_kind: Mapping[str, Ints], asked: Asked) -> dict[str, Any]:
-    """Refs, timeline marks and examples. `by_kind` holds row numbers."""
-    call = np.asarray(writes.call_ns)
+def details(writes: Writes, copies: Ints, findings: Mapping[str, Sequence[Finding]], asked: Asked) -> dict[str, Any]:
+    """Return the refs, timeline marks and examples of each kind."""
     evidence: dict[str, Any] = {"marks": [], "examples": []}
-    for kind, unordered in by_kind.items():
-        rows = unordered[np.argsort(call[unordered], kind="stable")]
-        evidence[f"{kind}_refs"] = [writes.refs[row] for row in rows[:MAX_REFS]]
-        evidence["examples"] += [_example(writes, row, kind, int(copies[row]), asked) for row in rows[:MAX_EXAMPLES]]
-        evidence["marks"] += marks(kind, call[rows], [writes.refs[row] for row in rows.tolist()], asked)
+    for kind, found in findings.items():
+        keys = [finding.key if kind in WRITE_KINDS else redact(finding.key) for finding in found]
+        evidence[f"{kind}_refs"] = list(dict.fromkeys(keys))[:MAX_REFS]
+        evidence["examples"] += [_example(finding, writes, copies, asked) for finding in found[:MAX_EXAMPLES]]
+        evidence["marks"] += marks(kind, np.array([finding.step.call_ns for finding in found], np.int64), keys, asked)
     return evidence
 
 
@@ -67,18 +70,52 @@ def marks(kind: str, call: Ints, refs: Sequence[str], asked: Asked) -> list[dict
     ]
 
 
-def _example(writes: Writes, row: int, kind: str, copies: int, asked: Asked) -> dict[str, Any]:
-    return {
-        "kind": kind,
-        "ref": writes.refs[row],
-        "id": writes.ids[row],
-        "outcome": OUTCOME_NAMES[writes.outcomes[row]],
-        "attempts": writes.attempts.get(writes.refs[row], 1),
-        "copies": copies,
-        "sent_s": seconds(writes.call_ns[row], asked),
-        "fault": relative_to_fault(writes.call_ns[row], asked),
-        "request": str(writes.trace(row)),
+def _example(finding: Finding, writes: Writes, copies: Ints, asked: Asked) -> dict[str, Any]:
+    step, row = finding.step, finding.row
+    example = {
+        "kind": finding.kind,
+        "ref": finding.key,
+        "id": None if row is None else writes.ids[row],
+        "outcome": OUTCOME_NAMES[step.outcome],
+        "sent_s": seconds(step.call_ns, asked),
+        "fault": relative_to_fault(step.call_ns, asked),
+        "request": str(step.trace),
     }
+    if finding.kind in WRITE_KINDS:
+        return example | {"attempts": writes.attempts.get(finding.key, 1), "copies": int(copies[row])}
+    return example | {"ref": redact(finding.key), "attempts": 1, "sentence": sentence(finding, asked)}
+
+
+def sentence(finding: Finding, asked: Asked) -> str:
+    step, key = finding.step, redact(finding.key)
+    subject = key if finding.field == WHOLE else f"{redact(finding.field)} of {key}"
+    if step.kind == DELETE:
+        did = f"the deletion of {key}"
+    elif not finding.written:
+        did = f"{'the write' if step.kind == WRITE else 'a change'} of {key}"
+    else:
+        did = f"{'writing' if step.kind == WRITE else 'changing'} {subject} "
+        did += f"{'as' if step.kind == WRITE else 'to'} {label_of(finding.written)}"
+    read = finding.read.source or "a user's read"
+    if finding.read.kind == SAW and finding.read.call_ns:
+        read += f" at {seconds(finding.read.call_ns, asked):.3f} s"
+    showed = (
+        f"had {label_of(finding.seen)}"
+        if finding.seen
+        else "had the entry"
+        if step.kind == DELETE
+        else "lacked the entry"
+    )
+    link = "and" if finding.kind == REFUSED_EDITS else "but"
+    return f"{did}, {when_sent(step, asked)}, was {OUTCOME_NAMES[step.outcome]}, {link} {read} {showed}"
+
+
+def when_sent(step: Step, asked: Asked) -> str:
+    return f"sent at {seconds(step.call_ns, asked):.3f} s, {relative_to_fault(step.call_ns, asked)}".removesuffix(", ")
+
+
+def entries(count: int, adjective: str = "") -> str:
+    return f"{grouped(count)} {adjective}{'entry' if count == 1 else 'entries'}"
 
 
 def relative_to_fault(at_ns: int, asked: Asked) -> str:

@@ -15,7 +15,7 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, OutsideRequests
 from swarmproof.workloads.ledger.checking import old_untracked
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.entry_evidence import entries
+from swarmproof.workloads.ledger.checking.evidence import entries
 from swarmproof.workloads.ledger.checking.findings import LOST, LOST_EDITS, STALE_READS, WRONG_CONTENTS, Cause, Doubt
 from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
 from swarmproof.workloads.resources.routes import shape_of

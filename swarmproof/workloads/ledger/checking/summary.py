@@ -1,42 +1,44 @@
 """Puts an audit and its conclusion into the figures and sentences of a `Check`."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
 
 import numpy as np
 
 from swarmproof.judge.checker import examined_of
 from swarmproof.judge.run_events import Ints
-from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, plural, share
+from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, lasting, plural, share
 from swarmproof.records.histories import ledgers as records
-from swarmproof.records.histories.ledgers import DELETE, LEDGER, STOPPED, LateRead
+from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead
 from swarmproof.records.run.observations import Observation
-from swarmproof.workloads.ledger.checking import entry_evidence, indeterminate
+from swarmproof.workloads.ledger.checking import evidence, indeterminate
+from swarmproof.workloads.ledger.checking import findings as kinds
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, violations
-from swarmproof.workloads.ledger.checking.findings import (
-    CAME_BACK,
-    DUPLICATED,
-    EDIT_KINDS,
-    LOST,
-    LOST_EDITS,
-    STALE_READS,
-    WRITE_KINDS,
-    WRONG_CONTENTS,
-    Cause,
-    Conclusion,
-    Finding,
-)
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE
+from swarmproof.workloads.ledger.checking.entry_audit import unexplained_steps
+from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, entries
+from swarmproof.workloads.ledger.checking.findings import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, Step
+
+#: The names of counterexamples.
+_NAMES: Final = {
+    LOST: "lost write",
+    DUPLICATED: "applied twice",
+    kinds.REFUSED_PRESENT: "refused write",
+    kinds.LOST_EDITS: "lost edit",
+    kinds.CAME_BACK: "undone deletion",
+    kinds.WRONG_CONTENTS: "wrong contents",
+    kinds.REFUSED_EDITS: "refused edit",
+}
 
 
 def as_check(audit: Audit, conclusion: Conclusion) -> Check:
-    facts, example = _evidence(audit, conclusion), None
+    facts = _evidence(audit, conclusion)
+    example: dict[str, Any] | None = None
     if conclusion.verdict == INVALID:
-        reason, example = (
-            ", and ".join(_violations(audit, conclusion, facts)),
-            _counterexample(audit, facts["examples"][0]),
-        )
+        reason = ", and ".join(_violations(audit, conclusion, facts))
+        finding = next(found[0] for found in conclusion.proven.values() if found)
+        text = facts["examples"][0].get("sentence") or _write_sentence(audit, finding.step, facts["examples"][0])
+        example = {"kind": _NAMES[finding.kind], LEDGER: audit.name, "sentence": text, "operations": []}
     else:
         reason = conclusion.doubts[0].text if conclusion.doubts else _why_valid(audit, facts)
     call = np.asarray(audit.writes.call_ns)
@@ -58,7 +60,7 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
     """A count is None if it is unknown."""
     ledger, outcomes = audit.ledger, audit.outcomes.copy()
     if injected := conclusion.doubt(Cause.INJECTED_WRITE):
-        outcomes[_rows(finding for finding in injected.findings if finding.kind != DUPLICATED)] = INDETERMINATE
+        outcomes[np.array([found.row for found in injected.findings if found.kind != DUPLICATED], int)] = INDETERMINATE
     facts: dict[str, Any] = {
         LEDGER: audit.name,
         "follows": ledger.follows,
@@ -74,7 +76,7 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
     }
     facts["acknowledged_writes"] = sum(facts.get(kind, 0) for kind in ("acknowledged", "changes", "deletions"))
     if conclusion.verdict != UNKNOWN:
-        lost = sum(facts.get(kind, 0) for kind in (LOST, LOST_EDITS, CAME_BACK, WRONG_CONTENTS))
+        lost = sum(facts.get(kind, 0) for kind in (LOST, kinds.LOST_EDITS, kinds.CAME_BACK, kinds.WRONG_CONTENTS))
         facts |= {"lost_writes": lost, "duplicated_writes": facts[DUPLICATED], "lost_at_least": False}
     if conclusion.gap:
         facts |= {"lost_at_least": True, LOST: facts[LOST] or None}
@@ -99,14 +101,7 @@ def _results(audit: Audit, conclusion: Conclusion, outcomes: Ints) -> dict[str, 
         facts["late"] = max(read.writes for read in late)
     if how.reads:
         facts |= {"reads": how.reads, "vanished": next(iter(how.vanished), 0)}
-    facts |= violations(audit.writes, counted.copies, {kind: _rows(proven[kind]) for kind in WRITE_KINDS}, audit.asked)
-    if audit.edits:
-        entry_evidence.add_evidence(facts, {kind: proven[kind] for kind in EDIT_KINDS}, audit.writes, audit.asked)
-    return facts
-
-
-def _rows(findings: Iterable[Finding]) -> Ints:
-    return np.array([finding.row for finding in findings], np.int64)
+    return facts | evidence.details(audit.writes, counted.copies, proven, audit.asked)
 
 
 def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) -> Iterator[str]:
@@ -121,36 +116,42 @@ def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) 
         yield f"{plural(facts['duplicated'], 'write')} took effect more than once"
     if facts["refused_present"]:
         yield f"{plural(facts['refused_present'], 'refused write')} took effect"
-    yield from entry_evidence.violations(facts)
+    if lost := facts.get(kinds.LOST_EDITS):
+        yield f"{share(lost, facts['changes'], 'acknowledged edit')} lost"
+    if came_back := facts.get(kinds.CAME_BACK):
+        yield f"{grouped(came_back)} of {entries(facts['deletions'], 'deleted ')} came back"
+    if wrong := facts.get(kinds.WRONG_CONTENTS):
+        yield f"{entries(wrong)} {'has' if wrong == 1 else 'have'} wrong contents"
+    if refused := facts.get(kinds.REFUSED_EDITS):
+        yield f"{plural(refused, 'refused edit')} took effect"
+    if stale := facts.get(kinds.STALE_READS):  # their observation cannot make the verdict worse, and so is not shown
+        yield f"{share(stale, facts['reads_of_users'], 'read')} stale"
 
 
 def _why_valid(audit: Audit, facts: Mapping[str, Any]) -> str:
     once = " exactly once" if audit.how.counts and audit.tally and not audit.tally.by_id else ""
-    values = audit.edits and audit.edits.values.compared
+    values = audit.edits.values.compared if audit.edits else 0
     if audit.ledger.follows:
         same = ", with the same values" if values else ""
         return f"found{once} for each of {plural(facts['acknowledged'], 'write')} in {audit.ledger.follows}{same}"
     if not (values or audit.steps):
         return f"{plural(facts['acknowledged'], 'acknowledged write')} all found{once}"
-    return entry_evidence.why_valid(facts, values or 0)
+    nouns = {"acknowledged": "write", "changes": "edit", "deletions": "deletion"}
+    *others, last = [plural(facts[kind], noun) for kind, noun in nouns.items() if facts.get(kind)]
+    listed = f"{', '.join(others)} and {last}" if others else last
+    contents = f", and the right contents in {entries(values)}" if values else ""
+    return f"after {listed}, the final read has the right entries{contents}"
 
 
-def _counterexample(audit: Audit, example: Mapping[str, Any]) -> dict[str, Any]:
-    if kind := entry_evidence.VIOLATIONS.get(example["kind"]):
-        return {"kind": kind, LEDGER: audit.name, "sentence": example["sentence"], "operations": []}
-    kind, fate = {
-        "lost": ("lost write", "missing"),
-        "duplicated": ("applied twice", f"present {example['copies']} times"),
-        "refused_present": ("refused write", "present"),
-    }[example["kind"]]
+def _write_sentence(audit: Audit, step: Step, example: Mapping[str, Any]) -> str:
+    fate = {LOST: "missing", DUPLICATED: f"present {example['copies']} times"}.get(example["kind"], "present")
     write = example["ref"] + ("" if example["id"] is None else f" (id {example['id']})")
-    sent = ", ".join(filter(None, [f"sent at {example['sent_s']:.3f} s", example["fault"]]))
     leader = audit.ledger.follows
     state = f"is in {leader}" if leader and example["kind"] == "lost" else f"was {example['outcome']}"
     request = f": {example['request']}" if example["request"] else ""
     waited = f" after {audit.ledger.within_s:g} s" if audit.ledger.within_s and example["kind"] == "lost" else ""
-    sentence = f"the write {write}, {sent}, {state} but is {fate} in {audit.name}{waited}{request}"
-    return {"kind": kind, LEDGER: audit.name, "sentence": sentence, "operations": []}
+    sent = evidence.when_sent(step, audit.asked)
+    return f"the write {write}, {sent}, {state} but is {fate} in {audit.name}{waited}{request}"
 
 
 def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) -> Iterator[str]:
@@ -160,7 +161,7 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
         return
     if conclusion.gap:
         yield f"some writes of {name}: {conclusion.gap}"
-    yield from entry_evidence.not_checked(name, audit.ledger, audit.edits)
+    yield from _unchecked_contents(audit, facts)
     by_own_id = counted.by_id and not audit.ledger.follows
     if not audit.how.counts:
         yield f"duplicates in {name}: the reader shows only whether a write exists"
@@ -198,15 +199,60 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
         yield f"{name} under {idle[0]['fault']} at {idle[0]['at_s']:.1f} s{more}: no write was at risk"
 
 
+def _unchecked_contents(audit: Audit, facts: Mapping[str, Any]) -> Iterator[str]:
+    name, how, edits = audit.name, audit.how, audit.edits
+    if how.reconnections:
+        yield f"what {name} was sent while its listener reconnected ({plural(how.reconnections, 'time')})"
+    if not (edits and edits.values.compared):
+        why = "no value was compared with the final read" if how.has_values else "only their existence was checked"
+        yield f"contents and edits of the entries in {name}: {why}"
+    if edits is None:
+        return
+    if how.has_values and not audit.leader and not edits.values.matched[SAW]:
+        yield f"stale reads of {name}: no read of a user showed a value that was written"
+    if count := edits.values.with_unknown_start:
+        yield f"wrong contents of {entries(count)} in {name} whose first value is not known"
+    if how.lookup and (count := edits.unmatched[DELETE]):
+        yield f"whether the lookup of {name} ever found {entries(count, 'deleted ')} that this test did not write"
+    if (count := edits.values.unseen_edits) and not (audit.leader or facts[kinds.LOST_EDITS]):
+        yield f"{plural(count, 'edit')} of {name} that no read showed before another edit or a deletion"
+    if count := edits.maybe_deleted:
+        yield f"whether {entries(count, 'absent ')} of {name} had been lost before an indeterminate deletion"
+    if edits.reused_ids:
+        yield f"whether {entries(edits.reused_ids, 'deleted ')} of {name} came back: others may have their ids"
+
+
+def _edit_observations(audit: Audit, stale: Sequence[kinds.Finding]) -> Iterator[Observation]:
+    """Report stale reads, and changes and deletions without a clear outcome."""
+    name, ledger, asked = audit.name, audit.ledger, audit.asked
+    if audit.edits and stale:
+        oldest = max(stale, key=lambda found: found.read.call_ns - found.step.return_ns)
+        reads = plural(audit.step_counts["reads_of_users"], "read")
+        were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
+        age = lasting(oldest.read.call_ns - oldest.step.return_ns)
+        text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {evidence.sentence(oldest, asked)}"
+        if not ledger.reads_may_be_stale:
+            yield Observation(records.STALE_ENTRY_READS, name, text)
+        elif any(map(audit.edits.has_caught_up, stale)):
+            yield Observation(records.STALE_RESPONSES, name, text)
+        else:
+            yield Observation(
+                records.UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost"
+            )
+    for is_most, text in () if audit.leader else unexplained_steps(audit.entries, asked):
+        remedy = "; if that is a refusal, list its status in refused=" if is_most else ""
+        yield Observation(
+            records.STALLED_LEDGER if is_most else records.INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}"
+        )
+
+
 def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) -> Iterator[Observation]:
     if audit.tally is None:
         return
     name, how = audit.name, audit.how
     sizes = f"successive final reads showed {', '.join(map(str, how.sizes))} entries of this test"
     orphans: Sequence[Any] = [facts["orphans"], *facts["orphan_refs"]] if audit.orphans.rows else []
-    refused: Sequence[Any] = (
-        [facts["refused_present"], *facts["refused_present_refs"]] if facts["refused_present"] else []
-    )
+    refused = [facts["refused_present"], *facts["refused_present_refs"]]
     for kind, counted, what in (
         (records.VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
         (records.VANISHED_WRITES, how.reverted, "as last edited in one final read, but not in a later one"),
@@ -216,12 +262,12 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
         (records.UNWRITTEN_ENTRIES, how.unwritten, "named like this test's refs, but by no recorded write"),
         (records.ALTERED_ENTRIES, how.altered, "similar to this test's refs, but not equal to any"),
     ):
-        if counted:
+        if counted and counted[0]:
             count, example, *_ = counted
-            entries = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
-            yield Observation(kind, name, f"{name}: {entries} {what}")
+            subject = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
+            yield Observation(kind, name, f"{name}: {subject} {what}")
     yield from _late_entries(audit)
-    yield from entry_evidence.observations(audit, conclusion.proven.get(STALE_READS, ()))
+    yield from _edit_observations(audit, conclusion.proven.get(kinds.STALE_READS, ()))
     if undecided := conclusion.doubt(Cause.UNDECIDED):
         yield Observation(records.UNDECIDED_WRITES, name, f"{name}: {undecided.text}")
     elif not audit.ledger.follows and facts["acknowledged"]:

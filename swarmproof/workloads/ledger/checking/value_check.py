@@ -48,7 +48,7 @@ def judge_field(edits: Sequence[Use], reads: Sequence[Use], within_ns: int) -> I
     done = sorted((edit for edit in edits if edit[0].outcome == ACKNOWLEDGED), key=lambda edit: edit[0].call_ns)
     calls = [step.call_ns for step, _ in done]
     # From each of them on, the one that ended first.
-    first_done = list(accumulate(done[::-1], lambda a, b: a if a[0].return_ns <= b[0].return_ns else b))[::-1]
+    first_done = list(accumulate(done[::-1], _ended_first))[::-1]
     lost: dict[Use, None] = {}
     for read in reversed(reads):
         step, (begins, ends) = read[0], effects.get(digest_of(read[1]), ((), ()))
@@ -60,6 +60,10 @@ def judge_field(edits: Sequence[Use], reads: Sequence[Use], within_ns: int) -> I
             yield from ((LOST_EDITS, edit, read) for edit in lost)
         elif (edit := first_done[newer])[0].return_ns < step.call_ns - within_ns and edit not in lost:
             yield STALE_READS, edit, read
+
+
+def _ended_first(edit: Use, other: Use) -> Use:
+    return edit if edit[0].return_ns <= other[0].return_ns else other
 
 
 def _effect_times(edits: Sequence[Use], reads: Sequence[Use]) -> dict[str, tuple[list[int], list[int]]]:
