@@ -74,7 +74,7 @@ class Relations:
     def _reset(self) -> None:
         self._events, self._size = recorder.events, 0
         self._items: dict[str, Item] = {}
-        #: By path, the number of the first object that had it.
+        #: By path, the number of the object that has it.
         self._births: dict[str, int] = {}
         #: By value, the references to it: their number, object and member.
         self._referrers: dict[str, list[tuple[int, Item, str]]] = {}
@@ -90,12 +90,13 @@ class Relations:
             previous.values.clear()
         item = self._item(declared, key)
         item.ref, item.number = ref, self._size
-        self._note_birth(key)
+        self._note_birth(key, is_new=not declared.routes.chosen)
         self._add(item, [*_in_path(scope), *leaves(body)])
 
-    def _note_birth(self, path: str) -> None:
-        if len(self._births) < _MAX_REFERENCES:
-            self._births.setdefault(path, self._size)
+    def _note_birth(self, path: str, *, is_new: bool) -> None:
+        """Unless it is certainly new, the create may have returned an object that was there."""
+        if is_new if path in self._births else len(self._births) < _MAX_REFERENCES:
+            self._births[path] = self._size
 
     def edited(self, declared: Declaration, key: str, body: Any, *, is_certain: bool) -> None:
         self._add(self._item(declared, key), leaves(body), replaces=is_certain)
@@ -154,19 +155,19 @@ class Relations:
                 if status != FAIL:
                     self._note(call.method, call.path, status, noted)
         if call.method == "POST" and status == OK:
-            self._add_undeclared(call, call.document(response))
+            self._add_undeclared(call, response)
         elif status == OK and deleted:  # the next object with its id has other references
             deleted.values.clear()
         return response
 
-    def _add_undeclared(self, call: Call, document: Any) -> None:
+    def _add_undeclared(self, call: Call, response: Any) -> None:
         """An object of no declared resource may lie between one that is deleted and one that is checked."""
         (*scope, collection), sent = key_of(call.path).split("/"), dict(leaves(call.body()))
-        shown = {name: _as_id(value) for name, value in leaves(document)}
+        shown = {name: _as_id(value) for name, value in leaves(call.document(response))}
         added = [value for name, value in shown.items() if value and name not in sent and not value.isalpha()]
         if ids := [shown["id"]] if shown.get("id") else list(dict.fromkeys(added))[:_MAX_IDS]:
             item = Item(shape_of(collection), ids, key=f"{collection}/{ids[0]}", number=self._size)
-            self._note_birth(f"{key_of(call.path)}/{shown.get('id')}")
+            self._note_birth(f"{key_of(call.path)}/{shown.get('id')}", is_new=response.status_code == 201)
             self._add(item, [*_in_path(scope[:1:-2]), *sent.items()])
         for value in sent.values():
             self._is_new_text(_as_id(value))

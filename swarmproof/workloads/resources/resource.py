@@ -139,10 +139,12 @@ def _parents(given: Any) -> dict[str, str] | None:
     if given is None:
         return None
     pairs = given.items() if isinstance(given, Mapping) else [(None, None)]
-    paths = {member: parent.path if isinstance(parent, Resource) else parent for member, parent in pairs}
+    paths: dict[Any, Any] = {
+        member: parent.path if isinstance(parent, Resource) else parent for member, parent in pairs
+    }
     if not all(isinstance(member, str) and is_template(path) and "{" in path for member, path in paths.items()):
         raise TypeError('parent= maps members to paths or resources, such as {"folder_id": "/folders/{id}"}')
-    return {str(member): str(path).rstrip("/") for member, path in paths.items()}
+    return {member: path.rstrip("/") for member, path in paths.items()}
 
 
 def _causes(argument: str, given: Any) -> tuple[str, ...]:

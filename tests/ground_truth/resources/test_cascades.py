@@ -24,7 +24,9 @@ class Simulation(Story):
         self.reuses_ids = seed % 2
         self.rng, self.rename = random.Random(seed), Renaming([*PARENTS, "place", "quantity"], seed)
         parents = {self.rename("place"): self.rename("/folders/{id}")} if is_declared else None
-        self.declared = Declaration(SimpleNamespace(name="orders"), None, ("a",), *[None] * 5, False, parents)
+        self.declared = Declaration(
+            SimpleNamespace(name="orders"), SimpleNamespace(chosen=None), ("a",), *[None] * 5, False, parents
+        )
         self.rows, self.counts = {name: {} for name in PARENTS}, Counter()
         proof = {"fields": ["a"], "operations": ["delete"], "delete_needs_object": True, "ignored_by_create": []}
         self.add("resource", {"note": notes.PROOF, "dropped": {}, "unproved": {}, **proof})
@@ -38,7 +40,7 @@ class Simulation(Story):
 
     def send(self, watcher, method, path, body=None, reply=None):
         call = SimpleNamespace(method=method, path=path, body=lambda: body, document=lambda _: reply)
-        watcher.around(call, lambda: SimpleNamespace(status_code=200), is_owned=False)
+        watcher.around(call, lambda: SimpleNamespace(status_code=201 if reply else 204), is_owned=False)
 
     def create(self, watcher, name):
         if (parent := PARENTS[name]) and not self.rows[parent]:
