@@ -53,6 +53,7 @@ def check(request, named, *, gone=(), changed=(), has_ids=True, status=200, seed
         ("POST /orders/act", SOME, SOME, 0),
         ("POST /orders/act", ALL, SOME, 4),
         ("POST /cart quantity=0", SOME, SOME, 4),
+        ("POST /cart {ref}", range(90, 94), SOME, 4),
         ("POST /cart quantity=5", ALL, [5], 1),
         ("DELETE /cart/{id}", [5], [5], 1),
         ("DELETE /cart/{id}", ALL, SOME, 4),

@@ -133,7 +133,8 @@ class _Excuses:
         least = count - kind.omitted // 2  # those that were not examined may have failed
         if has_other_effect or least > affected + (affected if self._effect == CHANGE else unnoticed):
             return False
-        return self._is_near(kind) or (kind.targets > 1 and 0 <= affected - count <= kind.unnamed - kind.succeeded)
+        has_unknown_ids = kind.targets > 1 and not any(self._audit.writes.ids)
+        return self._is_near(kind) or (has_unknown_ids and 0 <= affected - count <= kind.unnamed - kind.succeeded)
 
     def _is_certain(self, kind: OutsideRequests) -> bool:
         return _EFFECTS.get(kind.method) == self._effect and self._is_near(kind)

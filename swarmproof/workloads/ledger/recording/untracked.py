@@ -38,8 +38,9 @@ _MAX_TRAITS: Final = 12
 _NOT_APPLIED: Final = frozenset({307, 308, *range(400, 500)})
 _FAILURES: Final = (Decision.FAILED, Decision.REJECTED)
 _WORD: Final = re.compile(r"[\w@-]+(?:\.[\w@-]+)*", re.ASCII)
+_REF: Final = re.compile(r"r[0-9a-f]{19}")
 #: A binary format may put letters next to a generated ref or a UUID.
-_EMBEDDED: Final = re.compile(r"r[0-9a-f]{19}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_EMBEDDED: Final = re.compile(_REF.pattern + r"|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 class _Kind(NamedTuple):
@@ -56,7 +57,7 @@ class _Request(NamedTuple):
     ended_ns: int
     #: None if it got no response.
     has_succeeded: bool | None
-    #: The digest of what it is aimed at.
+    #: The digest of the part that may have an id which the ledger does not know. A body with a ref needs none.
     target: int
     #: For each word, its digest and its place: 8 bits of the latest word without digits, such as a member's name.
     words: Sequence[int]
@@ -84,7 +85,8 @@ def _examined(call: CallOutcome, has_succeeded: bool | None, *, has_id: bool) ->
         if word.replace("_", "").replace("-", "").isalpha():
             place = digest >> 56
     digests, places = zip(*words, (0, place), strict=True)
-    ended_ns, target = call.ended_ns or time.monotonic_ns(), _digest(call.path if has_id else text)
+    target = _digest(call.path if has_id or _REF.search(text) else text)
+    ended_ns = call.ended_ns or time.monotonic_ns()
     return _Request(call.sent_ns, ended_ns, has_succeeded, target, digests, places)
 
 
