@@ -96,6 +96,8 @@ class _Excuses:
         for key, place, at_ns, has_succeeded, traits in kind.named:
             affected, intact = places[place, key.isdecimal()]
             for row in self._rows.get(key, [None]):
+                if row is not None and kind.method != "DELETE" and at_ns <= self._ends_ns[row]:
+                    continue  # the write itself, sent by another thread
                 ref = key if row is None else self._audit.writes.refs[row]
                 # An edit may set the value that an entry has already, so it need not treat all alike.
                 named = Named(ref, ref if self._effect == CHANGE else "", set(traits))
@@ -158,6 +160,10 @@ class _Excuses:
         for row, key in (*enumerate(writes.refs), *enumerate(writes.ids), *writes.further_ids):
             rows[key].append(row)
         return rows
+
+    @cached_property
+    def _ends_ns(self) -> list[int]:
+        return list(self._audit.writes.ends())
 
     @cached_property
     def _last_edit_ns(self) -> dict[int | None, int]:
