@@ -200,9 +200,10 @@ def impacts_of(
         # Nobody has to ask for a push, so the time without one is the server's.
         asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
         if 0 < impact.resumed_s < end_s and all(outage.state is not State.WORKS for outage in asked.values()):
-            asked[ALL_NAMES] = impact.outages[ALL_NAMES] = Outage(
-                State.WORKS, 0, []
-            )  # the users went on to other names
+            # The users went on to other names. Those may never have worked, so their failures convict nobody.
+            for outage in find_outages(ALL_NAMES, whole, [window]).values():
+                outage.state = State.OPEN if outage.state is State.FAILS else outage.state
+                asked[ALL_NAMES] = impact.outages[ALL_NAMES] = outage
         _excuse_untried(asked, window, blackout, whole)
         _share_bounds(impact, [outage for outage in asked.values() if outage.has_ended], blackout, during)
         for silence in (incident for incident in during if incident.is_doubtful):

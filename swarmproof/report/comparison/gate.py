@@ -196,7 +196,7 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
             return Outcome(change.text, outcome, f"{change.text}: the {which} had not recovered when its load ended")
         before, after = _recoveries(base, run)
         whole = [median(values) if values else None for values in (before, after)]
-        blur = 1.0 if any(row.get("source") == SECONDS for row in (*base.outages, *run.outages)) else 0.0
+        blur = max(map(_recovery_blur_s, (*base.outages, *run.outages)), default=0.0)
         needed = f"this requires {LEAST_STRETCHES} faults with a measured recovery in each run"
         return _decide(change, whole, [before, after], needed, blur)
     stores, operation = (base.latency, run.latency), change.operation
@@ -423,6 +423,14 @@ def _figure(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s
     return (
         histogram.sum_us / histogram.total if metric == "mean" else histogram.percentile_us(PERCENTILES[metric])
     ) / 1e6
+
+
+def _recovery_blur_s(row: dict[str, str]) -> float:
+    """Return how far apart the bounds of a recovery time are. Earlier releases recorded only the upper one."""
+    try:
+        return float(row["recovery_s"]) - float(row["recovery_at_least_s"])
+    except (KeyError, TypeError, ValueError):
+        return 1.0 if row.get("source") == SECONDS else 0.0
 
 
 def _recoveries(*runs: Contents) -> list[list[float]]:

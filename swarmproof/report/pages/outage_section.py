@@ -18,6 +18,7 @@ from swarmproof.report.wording import fault_summary
 #: Columns of outages.csv that the table shows: name, heading, unit.
 _TABLE: Final = (
     ("outage_s", "longest outage", "s"),
+    ("outage_at_least_s", "at least", "s"),
     *((name, words, "s") for name, words in WORDS.items()),
     ("failed", "failed", ""),
     ("unknown", "unknown", ""),

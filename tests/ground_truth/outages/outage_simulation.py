@@ -96,9 +96,13 @@ class World:
             self.recorder.record(name, self.ns(at_s), self.ns(at_s), self.ns(ended_s), FAILED if has_failed else OK)
         return ended_s
 
-    def case(self) -> Case:
+    def case(self, *, is_old: bool = False) -> Case:
+        """With `is_old`, the records are those of release 0.2.0."""
         store = LatencyStore(None, self.ns(0), self.ns(self.end_s))
-        store.add(self.recorder.take() | {"evidence": {"activity": self.activity}})
+        delta = self.recorder.take()
+        if is_old:
+            del delta["bursts"]
+        store.add(delta | {"evidence": {"activity": self.activity}})
         return Case(read_history(()), faults=self.faults, latency=store, facts=self.facts)
 
 
