@@ -139,7 +139,9 @@ class Availability(Timeline):
         self.usual_s = usual.percentile_us(99) / US_PER_S
         if usual_until is None:  # the first responses may be those that hung
             self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, overall.percentile_us(50) / US_PER_S))
-        self.quickest_s = min(usual.min_us / US_PER_S, self.usual_s)
+        self.quickest_s = 0.0 if self.blur_s else min(usual.min_us / US_PER_S, self.usual_s)
+        #: A success this soon after the begin of a trouble was already on its way.
+        self.in_flight_s = max(GAP_S, self.usual_s)
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
         others = [burst for burst in others if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)]
         self.failures = sorted(self._failures(burst, stalled_s) for burst in others if burst.ending != Ending.SUCCEEDED)
@@ -222,12 +224,18 @@ class Availability(Timeline):
         if _took_s(burst) <= stalled_s:
             return Failures(burst.first_ended_s, burst.last_ended_s, burst.requests, burst.last_sent_s)
         first_s = min(max(burst.first_sent_s + self.usual_s, self.usual_until), burst.first_ended_s)
-        return Failures(first_s, max(first_s, burst.last_sent_s), burst.requests, burst.last_sent_s, is_timeout=True)
+        return Failures(
+            first_s,
+            max(first_s, burst.last_sent_s + 2 * self.blur_s),
+            burst.requests,
+            burst.last_sent_s,
+            is_timeout=True,
+        )
 
     def _waits(self, burst: Burst) -> Iterator[Wait]:
         for sent_s, ended_s in ((burst.first_sent_s, burst.first_ended_s), (burst.last_sent_s, burst.last_ended_s)):
             # Responses that were already on their way do not show that the server still worked.
-            overdue_s = min(sent_s + max(GAP_S, self.usual_s) + 2 * self.blur_s, ended_s)
+            overdue_s = min(sent_s + self.in_flight_s + 2 * self.blur_s, ended_s)
             first_s = max(sent_s + self.usual_s, self.successes.before(overdue_s) + _TICK_S)
             last_s = min(ended_s, self.successes.after(overdue_s) - self.usual_s)
             yield Wait(first_s, max(first_s, last_s), burst.requests, sent_s, ended_s - sent_s, burst.ending)

@@ -108,11 +108,9 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
 
 def _for_clients(impact: Impact, clients: Clients) -> Impact:
     """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
-    names = (
-        ()
-        if clients.misses(impact.fault)
-        else {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
-    )
+    if clients.misses(impact.fault):
+        return replace(impact, outages={})
+    names = {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
     return replace(impact, outages={name: outage for name, outage in impact.outages.items() if name in names})
 
 

@@ -10,7 +10,7 @@ from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait
 from swarmproof.judge.outages.periods import Incident, Period, failures_within, outages_around
 from swarmproof.judge.outages.reconnects import ScriptCause
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
-from swarmproof.judge.outages.symptoms import failing_after_fault, is_hang
+from swarmproof.judge.outages.symptoms import failing_after_fault, is_hang, tolerated_share
 from swarmproof.records.measurements.bursts import Ending
 
 #: Requests must work again this long after a heal: twenty election timeouts.
@@ -124,7 +124,8 @@ def _troubles(line: Availability, window: Window) -> Iterator[Period]:
         yield from failures_within(line, failing_after_fault(line, window.first, window.stop))
     if not line.usual.failed:  # users that wait for a timeout send too little to make up a share of the requests
         during = line.failures_in(window.first, min(window.healed_s, window.stop))
-        yield from (failures[:2] for failures in during if failures.is_timeout)
+        limit = tolerated_share(line.usual)
+        yield from (burst[:2] for burst in during if burst.is_timeout or line.at(int(burst.first_s)).share > limit)
     yield from (wait[:2] for wait in waits_after_fault(line, window))
 
 
@@ -154,7 +155,7 @@ def _examine(line: Availability, window: Window, incidents: Sequence[Incident]) 
         part
         for part in incidents
         if part.last_s + 2 * blur_s >= window.begin_s - IN_FLIGHT_S
-        and part.first_s - 2 * blur_s < max(window.next_s, window.begin_s + IN_FLIGHT_S)
+        and part.first_s < max(window.next_s, window.begin_s + IN_FLIGHT_S + 2 * blur_s)
         # Trouble that came and went after a recovery in time has another cause.
         and (part.series_s <= deadline_s or not part.has_ended or worked_s > part.first_s)
     ]
@@ -166,11 +167,7 @@ def _examine(line: Availability, window: Window, incidents: Sequence[Incident]) 
         is_late = min(last.last_s, window.next_s, line.end_s) >= deadline_s
         is_brief_relapse = worked_s < last.series_s > deadline_s and last.last_s - last.series_s < RELAPSE_S
         outage.has_ended = last.has_ended
-        for wait in () if window.is_slowed else line.waits_in(window.first, min(window.healed_s, window.next_s)):
-            if wait.ending == Ending.SUCCEEDED and wait.ended_s - wait.last_s > max(
-                HANGS_S + 2 * blur_s, wait.took_s / 2
-            ):
-                outage.held_until_s = max(outage.held_until_s, wait.ended_s)
+        outage.held_until_s = max(_held_until_s(line, window), default=0.0)
         if is_late and not is_brief_relapse:
             outage.state = State.FAILS
         elif not last.has_ended:
@@ -182,3 +179,11 @@ def _examine(line: Availability, window: Window, incidents: Sequence[Incident]) 
         if not outage.has_ended:
             outage.set_incidents(list(outages_around("", line, [(line.end_s, line.end_s)])), window.begin_s)
     return outage
+
+
+def _held_until_s(line: Availability, window: Window) -> Iterator[float]:
+    """Yield the ends of waits that others overtook: early on, or until the heal. A client's backoff does neither."""
+    for wait in () if window.is_slowed else line.waits_in(window.first, min(window.healed_s, window.next_s)):
+        is_held = wait.ended_s - wait.last_s > max(HANGS_S + 2 * line.blur_s, wait.took_s / 2)
+        if wait.ending == Ending.SUCCEEDED and (is_held or abs(wait.ended_s - window.healed_s) < IN_FLIGHT_S):
+            yield wait.ended_s

@@ -1,4 +1,4 @@
-"""The users' individually recorded operations, reduced to the times and outcomes that make a timeline exact."""
+"""The users' individually recorded operations, reduced to their times and outcomes."""
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property

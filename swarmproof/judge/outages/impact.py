@@ -7,6 +7,7 @@ examined, whatever the target was: only the users' requests show what depends on
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import zip_longest
 from typing import Any, Final
 
 from swarmproof.core.intervals import joined
@@ -175,8 +176,7 @@ def impacts_of(
     bound_s = _bound_s(RunInfo.from_json(facts))
     if incidents is None:
         incidents = incidents_of(latency, facts, end_s, pause, [impact.fault for impact in impacts])
-    following_s = [*(impact.begin_s for impact in impacts[1:]), math.inf]
-    windows = [_window_of(impact, next_s, bound_s) for impact, next_s in zip(impacts, following_s, strict=True)]
+    windows = [_window_of(impact, later, bound_s) for impact, later in zip_longest(impacts, impacts[1:])]
 
     def timeline(names: Sequence[str]) -> Availability:
         history = exact if exact is not None and names and all(map(exact.covers, names)) else None
@@ -212,8 +212,6 @@ def impacts_of(
     for name in names:
         for stall in find_stalls(latency.evidence.streams, name, disturbed):
             _add_stall(name, stall, impacts, bound_s)
-    for outage in (outage for impact in impacts for outage in impact.outages.values()):
-        outage.is_exact |= latency.has_bursts
     _add_script_causes(impacts, latency, Clients(facts, ()), bound_s)
     return impacts
 
@@ -254,7 +252,7 @@ def _share_bounds(impact: Impact, outages: list[Outage], blackout: list[Incident
     proven = (incident for incident in during if incident.symptom in (FAILED, HUNG) and not incident.is_suspicion)
     for incident in (*blackout, *proven):
         if not _is_listed(incident, impact, IN_FLIGHT_S if incident in blackout else HANGS_S):
-            outage = impact.outages.setdefault(incident.name, Outage(State.WORKS, 0, []))
+            outage = impact.outages.setdefault(incident.name, Outage(State.WORKS, 0, [], impact.is_exact))
             outage.set_incidents(outage.incidents or [incident], impact.begin_s)
 
 
@@ -367,9 +365,9 @@ def _add_stall(name: str, stall: StreamStall, impacts: Sequence[Impact], bound_s
         return
 
 
-def _window_of(impact: Impact, next_s: float, bound_s: float) -> Window:
+def _window_of(impact: Impact, later: Impact | None, bound_s: float) -> Window:
     times = impact.first, impact.stop, impact.begin_s, impact.injected_s, impact.healed_s
-    return Window(*times, next_s, bound_s, is_slowed=only_slows(impact.fault))
+    return Window(*times, later.begin_s if later else math.inf, bound_s, is_slowed=only_slows(impact.fault))
 
 
 def only_slows(fault: FaultRecord) -> bool:

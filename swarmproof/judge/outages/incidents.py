@@ -202,7 +202,8 @@ def _outages(
     troubles = dict.fromkeys(failures_within(line, failing_unexpectedly(line)), True)
     if name not in latency.evidence.intervals:  # those are no response times
         troubles |= {hang: proof for hang, proof in hanging_unexpectedly(line, bound_s) if not demand.was_late(*hang)}
-    if len(failures := line.failures) > 1 and line.successes.firsts[0] < failures[0].first_s:
+    least = 1 if name == ALL_NAMES or latency.operations() == [name] else 2
+    if len(failures := line.failures) >= least and line.successes.firsts[0] < failures[0].first_s:
         period = failures[0].first_s, failures[-1].last_s
         if not line.successes.between(*period):  # however few, they all came in a row
             troubles.setdefault(period, False)
@@ -261,7 +262,7 @@ def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iter
             usual += bool(others) and not is_better
     if usual >= better + unknown:
         return
-    if better >= _ENOUGH_NAMES or (outage.symptom == FAILED and better > 1 and not usual):
+    if better >= _ENOUGH_NAMES or (better > 1 and not usual):
         yield outage
     # Among rare names, a second without a success is common, so one slow step would look like a hang.
     elif outage.symptom == FAILED or outage.name == ALL_NAMES:

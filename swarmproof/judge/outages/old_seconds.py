@@ -13,7 +13,7 @@ from swarmproof.records.measurements.latency import OK, RESPONSE, SERVICE, Laten
 
 #: Requests are put in the middle of their second, so their times can be wrong by this much.
 BLUR_S: Final = 0.5
-#: Puts the failures of a second before or after its successes.
+#: Puts the successes of a second on those sides of its failures on which the next second has successes too.
 _NUDGE_S: Final = 1e-5
 
 
@@ -22,19 +22,18 @@ def bursts_of(latency: LatencyStore, name: str, history: UserHistory | None) -> 
     end_s = latency.span().end_s
     seconds = {at_s: (longest_us, outcomes) for at_s, longest_us, outcomes in latency.counts_by_second(name)}
     good = {at_s for at_s, (_, outcomes) in seconds.items() if outcomes[OK] > 0}
-    has_untimed, was_failing = latency.untimed(name) > 0, False
+    has_untimed = latency.untimed(name) > 0
     for at_s, (longest_us, (ok, failed, unknown, _)) in seconds.items():
         abandoned = latency.abandoned_in(name, at_s)
         untimed = latency.untimed(name, at_s, at_s + 1) if has_untimed else 0
-        middle_s = at_s + BLUR_S
-        failed_s = middle_s + (-_NUDGE_S if was_failing and at_s + 1 in good else _NUDGE_S)
-        was_failing, slower = failed + unknown > 0 or ok <= 0, 0
+        middle_s, slower = at_s + BLUR_S, 0
+        good_s = [middle_s + side * _NUDGE_S for side in (-1, 1) if at_s + side in good] or [middle_s - _NUDGE_S]
         # Histograms do not say which requests were the slow ones. They are taken to be in this order.
         for ending, count, ended_s in (
-            (Ending.ABANDONED, abandoned, latency.stopped_s(at_s, end_s)),
-            (Ending.FAILED, failed + unknown - abandoned, failed_s),
-            (Ending.SUCCEEDED, ok - untimed, middle_s),
-            (Ending.UNTIMED, untimed, middle_s),
+            (Ending.ABANDONED, abandoned, [latency.stopped_s(at_s, end_s)]),
+            (Ending.FAILED, failed + unknown - abandoned, [middle_s]),
+            (Ending.SUCCEEDED, ok - untimed, good_s),
+            (Ending.UNTIMED, untimed, good_s),
         ):
             if count <= 0:
                 continue
@@ -44,7 +43,7 @@ def bursts_of(latency: LatencyStore, name: str, history: UserHistory | None) -> 
                 took_us = np.repeat(lowest_equivalent_us(times.indices), times.counts)[::-1][slower : slower + count]
                 took_ns[: len(took_us)] = took_us * NS_PER_US
             slower += count
-            ended_ns = np.full(count, round(ended_s * US_PER_S) * NS_PER_US)
+            ended_ns = np.resize([round(moment_s * US_PER_S) * NS_PER_US for moment_s in ended_s], count)
             if history is not None and ending in (Ending.SUCCEEDED, Ending.FAILED):
                 exact = history.ended_in(name, at_s, is_ok=ending is Ending.SUCCEEDED)
                 took_ns, ended_ns = exact if len(exact[0]) else (took_ns, ended_ns)

@@ -27,6 +27,8 @@ MIN_FAILURES: Final = 3
 BY_CHANCE: Final = 1e-4
 #: A response that comes later than this after the load, as under --stop-timeout, is no recovery.
 LATE_S: Final = 2.0
+#: A hang includes the requests that its end released, if they were sent up to this long before it.
+_HELD_S: Final = 10.0
 #: Each outage is compared with so many of the longest of other names.
 _MAX_WITNESSES: Final = 200
 
@@ -74,7 +76,7 @@ class Incident:
 
     def lies_within(self, begin_s: float, end_s: float, spare_s: float = STALLED_S) -> bool:
         """Whether all its requests failed or waited in this period."""
-        return begin_s - spare_s <= self.first_s and self.last_s <= end_s + spare_s
+        return all(begin_s - spare_s <= at_s <= end_s + spare_s for at_s in (self.first_s, self.last_s))
 
 
 def failures_within(line: Availability, seconds: Iterable[tuple[int, int]]) -> list[Period]:
@@ -98,7 +100,7 @@ def outages_around(
         for part in parts:
             first_s, last_s, needed = part[0].first_s, _last_s(part), _needed(line, part, LUCK)
             proof = max(needed, _needed(line, signs, LUCK)) if part is parts[-1] else 1
-            has_ended = _resumed_s(line, first_s, last_s, proof) < line.end_s + LATE_S
+            has_ended = _resumed_s(line, first_s, last_s + blur_s * (proof > 1), proof) < line.end_s + LATE_S
             has_failed = any(isinstance(sign, Failures) and not sign.is_timeout for sign in part)
             end_s = max(line.end_s, last_s)
             if has_ended:
@@ -106,8 +108,9 @@ def outages_around(
                 # After refusals, the server was back when it took the next request. A held one may be answered at once.
                 end_s = max(last_s, resumed_s - line.quickest_s * all(isinstance(sign, Failures) for sign in part))
                 end_s += blur_s
-            if not has_failed:  # if only some requests hang, it takes a while until all users wait
-                earlier = line.waits_in(first_s - (last_s - first_s), first_s)
+            # If only some requests hang, it takes a while until all users wait.
+            if not has_failed and last_s - first_s >= HANGS_S:
+                earlier = line.waits_in(first_s - _HELD_S, first_s)
                 first_s = min([first_s, *(wait.first_s for wait in earlier if abs(wait.ended_s - last_s) < STALLED_S)])
             begin_s = max(successes.before(first_s, needed) - blur_s, min(line.begin_s, first_s))
             # A slow failure shows only that the server was down when it was sent.
@@ -118,7 +121,7 @@ def outages_around(
 
 def _resumed_s(line: Availability, first_s: float, last_s: float, nth: int = 1) -> float:
     """Return the time of the `nth` success after a trouble. One right at its begin was already on its way."""
-    return line.successes.after(max(last_s, first_s + max(GAP_S, line.usual_s)), nth)
+    return line.successes.after(max(last_s, first_s + line.in_flight_s - line.blur_s), nth)
 
 
 def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_Signs]:
@@ -126,7 +129,7 @@ def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_
     needed = _needed(line, signs, BY_CHANCE)
     parts, reached_s = [[signs[0]]], signs[0].last_s
     for sign in signs[1:]:
-        pause_s = sign.first_s - reached_s
+        pause_s = sign.first_s - reached_s - 2 * line.blur_s
         has_worked = pause_s >= STALLED_S and line.successes.between(reached_s, sign.first_s) >= needed
         if has_worked or (pause_s > HANGS_S and any(reached_s < at_s <= sign.first_s + GAP_S for at_s in cuts_s)):
             parts.append([])
@@ -139,7 +142,7 @@ def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_
 
 def _needed(line: Availability, signs: _Signs, luck: float) -> int:
     """Return how many successes in a row are less likely than `luck` while this trouble lasts."""
-    ok = line.successes.between(signs[0].first_s + max(GAP_S, line.usual_s), _last_s(signs) - GAP_S)
+    ok = line.successes.between(signs[0].first_s + line.in_flight_s, _last_s(signs) - GAP_S)
     share = ok / (ok + sum(sign.requests for sign in signs))
     return math.ceil(math.log(luck) / math.log(share)) if 0 < share < 1 else 1
 

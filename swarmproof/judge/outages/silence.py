@@ -175,7 +175,7 @@ class Demand:
                 busy += [(sent, at_s) for sent, at_s, _ in ended]
         if theirs >= max(gap.missing / 10, MISSING_REQUESTS / 4):
             return True
-        busy.append((max(self._seconds_with_users(gap), default=gap.before), gap.before))
+        busy.append((max(self._seconds_with_users(gap), default=gap.after) + 1, gap.before))
         pause = max((later[0] - earlier[1] for earlier, later in pairwise(joined(busy))), default=0)
         is_alone = theirs >= max(latency.outcomes(None, gap.after + 1, gap.before)[0], 1)
         return is_alone and pause < max(length / 2, RELAPSE_S)

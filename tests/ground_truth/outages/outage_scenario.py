@@ -57,6 +57,10 @@ class Scripts(locust.User):
             if response.status_code != 200:
                 raise ValueError
 
+    def accepts_all(self) -> None:
+        with self.client.get("/", catch_response=True) as response:
+            response.success()
+
     def two_pages(self) -> None:
         self.client.get("/other" if self.rounds % 2 == 0 else "/")
 

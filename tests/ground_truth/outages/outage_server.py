@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import NamedTuple
 
-FAILS, HANGS = "fails", "hangs"
+FAILS, HANGS, DROPS = "fails", "hangs", "drops"
 CHUNK_EVERY_S = 0.2
 
 
@@ -23,7 +23,7 @@ class Trouble(NamedTuple):
 
 class Entry(NamedTuple):
     path: str
-    #: FAILS, HANGS, or "" for a prompt success.
+    #: FAILS, HANGS, DROPS, or "" for a prompt success.
     how: str
     at_s: float
 
@@ -58,14 +58,17 @@ class Handler(BaseHTTPRequestHandler):
     server: Server
 
     def do_GET(self) -> None:
+        if (how := self.server.admit(self.path)) == DROPS:
+            self.close_connection = True
+            return
         with contextlib.suppress(ConnectionError):
             if self.path == "/stream":
                 self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n")
-                self.server.admit(self.path)
+                how
                 while not self.server.closing.wait(CHUNK_EVERY_S):
                     self.wfile.write(b"2\r\nab\r\n")
             else:
-                status = b"503 Unavailable" if self.server.admit(self.path) == FAILS else b"200 OK"
+                status = b"503 Unavailable" if how == FAILS else b"200 OK"
                 self.wfile.write(b"HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n" % status)
 
 

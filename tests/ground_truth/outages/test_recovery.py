@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from swarmproof import run_plan
-from tests.ground_truth.outages.outage_server import FAILS, HANGS, Server, Trouble, serving
+from tests.ground_truth.outages.outage_server import DROPS, FAILS, HANGS, Server, Trouble, serving
 
 pytestmark = pytest.mark.slow
 extended = pytest.mark.extended
@@ -52,7 +52,7 @@ def test_recovery_is_as_long_as_the_server_misbehaved(tmp_path: Path, script: st
     found = run(tmp_path, script, trouble, seconds=6 if trouble.after_requests == USERS else 8)
     assert found.server.count(trouble.how) >= USERS
     assert found.verdict == "missed", found.result.output
-    assert trouble.for_s - 0.2 <= (found.recovery_s or 0) <= trouble.for_s + 2.2
+    assert trouble.for_s - 0.2 <= (found.recovery_s or 0) <= trouble.for_s + 1
     assert "outage" in dict(found.observed)
 
 
@@ -70,6 +70,15 @@ def test_recovery_is_unknown_if_the_users_stop_on_an_error(tmp_path: Path, scrip
     assert found.server.count(FAILS) == USERS
     assert found.verdict == "unknown", found.result.output
     assert ("failed requests", "") in found.observed
+
+
+@extended
+@pytest.mark.parametrize("client", ["Requests", "Fast", "Ours"])
+def test_a_success_without_a_response_shows_no_liveness(tmp_path: Path, client: str) -> None:
+    found = run(tmp_path, "accepts_all", Trouble(DROPS, 40), client, seconds=5)
+    replies = found.result.checks["protocol"].evidence
+    assert replies["replies_checked"] + replies["accepted_by_others"] == found.server.count("")
+    assert (found.verdict, found.result.checks["liveness"].verdict) == ("missed", "unknown"), found.result.output
 
 
 @extended

@@ -34,8 +34,8 @@ def _longest_wait(case: Case, latency: LatencyStore, waits: list[Abandoned]) -> 
     since_s = max((one.end_s for one in waits if one.waited_s > bound_s), default=math.inf) - bound_s
     is_flowing = max(latency.evidence.streams.flowing_seconds(), default=0) >= since_s
     is_total = since_s < math.inf and not latency.outcomes(None, int(since_s))[0] and not is_flowing
-    # After a fault, the check `liveness` decides.
-    kind = OPEN_OUTAGE if is_total and not case.fault_periods else UNANSWERED_REQUESTS
+    # The check `liveness` reports the names that had worked before a fault.
+    kind = OPEN_OUTAGE if is_total and not any(impact.unrecovered for impact in case.impacts) else UNANSWERED_REQUESTS
     return Observation(kind, name, text, int(longest.begin_s * NS_PER_S), int(longest.end_s * NS_PER_S))
 
 
