@@ -21,8 +21,11 @@ STALLED_S: Final = WAIT_NS / NS_PER_S
 HANGS_S: Final = 1.0
 #: Within a burst, the next success is taken to come after at most so many of its mean intervals.
 _INTERVALS: Final = 5
+#: So many bursts of successes are coalesced before more names are read.
+_MANY: Final = 50_000
 #: The resolution of recorded times.
 _TICK_S: Final = 1e-6
+_FAILING: Final = frozenset({Ending.FAILED, Ending.NO_RESPONSE})
 
 
 class Failures(NamedTuple):
@@ -104,13 +107,15 @@ class Successes:
 def _coalesced(bursts: list[tuple[float, float, float]]) -> list[tuple[float, float, float]]:
     """Join the bursts that overlap or nearly touch, within each second."""
     found: list[tuple[float, float, float]] = []
+    begin_s, end_s, total = -1.0, -math.inf, 0.0
     for first_s, last_s, count in sorted(bursts):
-        begin_s, end_s, earlier = found[-1] if found else (-1.0, -math.inf, 0.0)
-        if last_s <= end_s or (first_s <= end_s + GAP_S / 2 and int(first_s) <= int(begin_s)):
-            found[-1] = begin_s, max(end_s, last_s), earlier + count
-        else:
-            found.append((max(first_s, end_s), last_s, count))
-    return found
+        if last_s > end_s:
+            if first_s > end_s + GAP_S / 2 or int(first_s) > begin_s:
+                found.append((begin_s, end_s, total))
+                begin_s, total = max(first_s, end_s), 0.0
+            end_s = last_s
+        total += count
+    return [*found, (begin_s, end_s, total)][1:]
 
 
 class Availability(Timeline):
@@ -134,11 +139,12 @@ class Availability(Timeline):
         self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
         successes, others = self._read(names)
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
-        usual, overall = self.histogram(None, self.usual_until), self.histogram(None, None)
+        usual = self.histogram(None, self.usual_until)
         #: The time in which a response usually comes, and the least that it takes.
         self.usual_s = usual.percentile_us(99) / US_PER_S
         if usual_until is None:  # the first responses may be those that hung
-            self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, overall.percentile_us(50) / US_PER_S))
+            median_s = self.histogram(None, None).percentile_us(50) / US_PER_S
+            self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, median_s))
         self.quickest_s = 0.0 if self.blur_s else min(usual.min_us / US_PER_S, self.usual_s)
         #: A success this soon after the begin of a trouble was already on its way.
         self.in_flight_s = max(GAP_S, self.usual_s)
@@ -189,15 +195,15 @@ class Availability(Timeline):
 
     def _read(self, names: Sequence[str]) -> tuple[list[tuple[float, float, float]], list[Burst]]:
         """Return the successes, and the bursts that failed or were slow."""
-        latency, requests = self.latency, set(self._requests)
+        latency, requests = self.latency, set(self.request_names)
         successes: list[tuple[float, float, float]] = []
         others: list[Burst] = []
         coalesced = 0
         for name in names:
-            self._pause()
+            self.pause()
             is_exact = latency.has_bursts
             bursts = list(latency.bursts(name) if is_exact else old_seconds.bursts_of(latency, name, self.history))
-            failed = [burst for burst in bursts if burst.ending in (Ending.FAILED, Ending.NO_RESPONSE)]
+            failed = [burst for burst in bursts if burst.ending in _FAILING]
             others += failed
             # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
             failing = {int(burst.first_ended_s) for burst in failed} if latency.histogram(name).total else set()
@@ -209,7 +215,7 @@ class Availability(Timeline):
                     successes.append((first_s, last_s, -count))
                 if first_sent_s < first_s and ending in (Ending.SUCCEEDED, Ending.ABANDONED):
                     others.append(burst)
-            if len(successes) > 2 * coalesced:  # keeps many names together as small as one
+            if len(successes) > 2 * coalesced + _MANY:  # keeps many names together as small as one
                 coalesced = len(successes := _coalesced(successes))
         return sorted(successes), others
 
@@ -217,7 +223,7 @@ class Availability(Timeline):
         """Whether requests had waited for longer than replies take when their users were stopped."""
         seconds = range(int(burst.first_ended_s) - 1, int(burst.last_ended_s) + 2)
         return _took_s(burst) > max(stalled_s, HANGS_S) and any(
-            self.latency.abandoned_in(name or "", at_s) for name in self._requests for at_s in seconds
+            self.latency.abandoned_in(name or "", at_s) for name in self.request_names for at_s in seconds
         )
 
     def _failures(self, burst: Burst, stalled_s: float) -> Failures:
@@ -243,7 +249,7 @@ class Availability(Timeline):
     def _flowing(self, stalled: Sequence[Burst]) -> Iterator[tuple[float, float, float]]:
         """Yield a success for each second in which only streams got data, unless new requests failed or hung."""
         streams = self.latency.evidence.streams
-        seconds = {at_s for name in self._requests for at_s in streams.flowing_seconds(name) if at_s <= self.end_s}
+        seconds = {at_s for name in self.request_names for at_s in streams.flowing_seconds(name) if at_s <= self.end_s}
         for burst in stalled if seconds else ():
             seconds.difference_update(range(int(burst.first_sent_s), int(burst.last_ended_s) + 1))
         for at_s in seconds:

@@ -65,11 +65,11 @@ class Timeline:
         pause: Callable[[], None] = lambda: None,
     ) -> None:
         span = latency.span()
-        self.latency, self.history, self._pause = latency, history, pause
+        self.latency, self.history, self.pause = latency, history, pause
         self.begin_s, self.end_s = span.begin_s, span.end_s if end_s is None else end_s
         self._names: Sequence[str | None] = [names] if names is None or isinstance(names, str) else names
         # A connection attempt is part of another request: its failure is an error, but it is no request by itself.
-        self._requests = [
+        self.request_names = [
             name for name in self._names if not latency.evidence.is_connection_attempt(name or "")
         ] or self._names
 
@@ -85,10 +85,10 @@ class Timeline:
     def seconds(self) -> dict[int, Second]:
         """Every second in which a request ended or was cancelled."""
         seconds: dict[int, Second] = defaultdict(Second)
-        requests = set(self._requests)
+        requests = set(self.request_names)
         for name in self._names:
             is_request = name in requests
-            self._pause()
+            self.pause()
             for at_s, _, (ok, failed, unknown, _) in self.latency.counts_by_second(name):
                 second = seconds[at_s]
                 second.errors += failed + unknown
@@ -104,11 +104,11 @@ class Timeline:
 
     def outcomes(self, first: int | None = None, stop: int | None = None) -> tuple[int, int, int, int]:
         """Count the requests that ended (ok, failed, unknown, cancelled), without reading any other second."""
-        return outcomes_of(self.latency.outcomes(name, first, stop) for name in self._requests)
+        return outcomes_of(self.latency.outcomes(name, first, stop) for name in self.request_names)
 
     def histogram(self, first: int | None, stop: int | None, kind: str = RESPONSE) -> Histogram:
         """Return the response or service times of the requests that ended in these seconds."""
-        parts = [self.latency.histogram(name, kind, first, stop) for name in self._requests]
+        parts = [self.latency.histogram(name, kind, first, stop) for name in self.request_names]
         return parts[0] if len(parts) == 1 else merge(parts)
 
     # -- at the best resolution that there is: without a history, periods are rounded down to whole seconds ----------

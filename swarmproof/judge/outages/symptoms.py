@@ -62,8 +62,10 @@ def failing_unexpectedly(line: Availability) -> Iterator[tuple[int, int]]:
         failed, later = line.counts(0, worked).failed, line.counts(worked + 1, worked + _AROUND_S)
         if failed >= MIN_FAILURES and ((later.failed + 1) / (sum(later) + 2)) ** failed < BY_CHANCE:
             yield early[0], worked
-    if line.failures:
-        yield from _failing(line, line.active(worked + 1, int(line.end_s) + 1), line.at(worked), is_expected=False)
+    seconds = line.active(worked + 1, int(line.end_s) + 1) if line.failures else []
+    edge = 0 if line.usual.failed else 1  # a small part of the seconds on each side may belong to it
+    for first, stop in _failing(line, seconds, line.at(worked), is_expected=False):
+        yield first - edge, stop + edge
 
 
 def _failing(

@@ -208,11 +208,12 @@ def _seconds_of(
     service_us = (return_ns - call_ns) // NS_PER_US
     at_second = return_ns // NS_PER_S
     found: _Found = []
-    for second in np.unique(at_second).tolist():
+    changes = np.flatnonzero(at_second[1:] != at_second[:-1]) + 1  # few, so nearly nothing is left to sort
+    for second in sorted({*at_second[:1].tolist(), *at_second[changes].tolist()}):
         yield
         chosen = at_second == second
         weights = None if counts is None else counts[chosen]
-        number = int(chosen.sum()) if weights is None else int(weights.sum())
+        number = int(np.count_nonzero(chosen)) if weights is None else int(weights.sum())
         times = response_ns[chosen], return_ns[chosen], weights
         response = Histogram.of(times[0] // NS_PER_US, weights)
         yield

@@ -152,7 +152,7 @@ class MetricStore:
         failed = unfinished = 0
         for start, end in stretches:
             for _, rows in self._pages.by_second([name], start, end):
-                for counts, of_complete, of_incomplete in rows:
+                for counts, of_complete, of_incomplete, *_ in rows:
                     complete.add(of_complete)
                     incomplete.add(of_incomplete)
                     failed, unfinished = failed + counts[FAILED], unfinished + counts[UNFINISHED]

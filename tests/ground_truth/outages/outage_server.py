@@ -64,7 +64,6 @@ class Handler(BaseHTTPRequestHandler):
         with contextlib.suppress(ConnectionError):
             if self.path == "/stream":
                 self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n")
-                how
                 while not self.server.closing.wait(CHUNK_EVERY_S):
                     self.wfile.write(b"2\r\nab\r\n")
             else:
