@@ -64,6 +64,6 @@ def test_values(choose, tmp_path):
 
 
 def test_resources(choose, tmp_path):
-    cascades = "cascade-grandparent", "cascade-moved", "cascade-purge", "quantities"
+    cascades = "cascade-grandparent", "cascade-moved", "cascade-purge", "quantities", "trees", "documents"
     names = choose(resources.CASES, *cascades, "soft", "shown", "hidden-all", "comments", "searches")
     assert_same_verdicts(run(resources, names, tmp_path), resources.CASES, names)

@@ -114,7 +114,7 @@ class _Narrowing:
         self._unseen: set[str] = set()
         #: The rows that may be absent.
         self._optional: set[int] = set()
-        self._links = Links()
+        self._links = Links(self._fields)
         #: By path, the start and the reason of each request that deleted what the object belongs to.
         self._cascades: dict[str, list[tuple[int, str]]] = defaultdict(list)
 

@@ -2,14 +2,17 @@
 
 import json
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Set
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from swarmproof.judge.foreign.events import Event
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.operations import FAIL, OK
 from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
+
+#: So many objects must vanish to show a cascade, if only one numeric id was deleted.
+_MIN_OF_ONE_NUMBER: Final = 5
 
 
 class Fate(Enum):
@@ -66,7 +69,8 @@ class _Mention(NamedTuple):
 class Links:
     """Takes the notes in the order of their requests."""
 
-    def __init__(self) -> None:
+    def __init__(self, fields: Set[str]) -> None:
+        self._fields = fields
         self._mentions: dict[Link, dict[tuple[str, str], _Mention]] = defaultdict(dict)
         #: By key, the latest action on the object or on what it refers to, which may have undone an earlier one.
         self._latest: dict[str, str] = {}
@@ -104,12 +108,15 @@ class Links:
             self._mentions, key=lambda link: (link.is_refused, bases.index(link.basis), len(link.chain))
         ):
             objects, affected, intact = [], [], []
+            # A member may hide its object. A weak link explains other contents only if its own member is checked.
+            is_weak = link.basis in (notes.LIKELY, notes.POSSIBLE) and link.what == notes.LINK
+            only_removes = link.what == notes.MEMBERS or (is_weak and link.member not in self._fields)
             for (key, ref), (event, group, traits, via) in self._mentions[link].items():
                 if key in explained or (via and fate_of(via, "", event) is Fate.INTACT):
                     continue
                 fate, named = fate_of(key, ref, event), Named(key, group, {*traits, self._latest.get(key, "")})
-                if link.what == notes.MEMBERS and fate in (Fate.CHANGED, Fate.UNCLEAR):
-                    fate = Fate.INTACT  # only its existence is at stake
+                if only_removes and fate in (Fate.CHANGED, Fate.UNCLEAR):
+                    fate = Fate.INTACT
                 objects.append((key, fate, event.call_ns))
                 if fate in (Fate.GONE, Fate.CHANGED):
                     affected.append(named)
@@ -118,8 +125,10 @@ class Links:
             is_declared = link.basis == notes.DECLARED and not link.is_refused
             if not is_declared and (is_harmless(affected, intact) or not (affected or link.what == notes.BELOW)):
                 continue
-            # A number may match by chance: with one lost object, or with all that a restart has lost.
-            is_selective = len(affected) > 1 and any(oldest_ns < at_ns for _, _, at_ns in objects)
+            # One number may match by chance: with a few lost objects, or with all that a restart has lost.
+            is_selective = len({named.group for named in affected}) > 1 or (
+                len(affected) >= _MIN_OF_ONE_NUMBER and any(oldest_ns < at_ns for _, _, at_ns in objects)
+            )
             is_shown = not intact and (link.basis == notes.NAMED or (link.basis == notes.LIKELY and is_selective))
             is_expected = link.basis == notes.EXPECTED and len(affected) > len(intact)
             is_intended = is_declared or (not link.is_refused and (is_shown or is_expected))
