@@ -1,0 +1,52 @@
+"""Real runs of real locustfiles. They mostly sleep, so several run at a time."""
+
+from concurrent.futures import ThreadPoolExecutor
+from itertools import cycle, islice
+from pathlib import Path
+
+import pytest
+
+from tests.ground_truth.shapes.cases import Case, Pace, Shape
+from tests.ground_truth.shapes.expected import may_lack_evidence
+from tests.ground_truth.shapes.live import LiveRun
+from tests.ground_truth.shapes.server import Trouble
+
+pytestmark = pytest.mark.slow
+
+CLIENTS = ("Requests", "Ours", "Fast")
+SAMPLE = [
+    Case(Shape.LENIENT, Pace.BUSY, Trouble.STAYS_DEAD, is_planned=False),
+    Case(Shape.LENIENT, Pace.BUSY, Trouble.KILLED, is_planned=True),
+    Case(Shape.SEQUENCE, Pace.RELAXED, Trouble.KILLED, is_planned=True),
+    Case(Shape.WEIGHTS, Pace.BUSY, Trouble.PAUSED, is_planned=False),
+    Case(Shape.RARE_TASKS, Pace.FLAT_OUT, Trouble.HEALTHY, is_planned=False),
+    Case(Shape.LOGIN, Pace.BUSY, Trouble.ENDPOINT_STAYS_BROKEN, is_planned=True),
+]
+
+
+def compare(cases: list[Case], folder: Path, first_client: int = 0) -> None:
+    def mismatches(case: Case, client: str) -> list[str]:
+        with LiveRun(case, client, folder / str(case)) as run:
+            run.run()
+            return [f"{case}: {rule}" for rule in run.mismatches() if not may_lack_evidence(case)]
+
+    with ThreadPoolExecutor(len(cases)) as pool:
+        found = pool.map(mismatches, cases, islice(cycle(CLIENTS), first_client, None))
+        assert [rule for rules in found for rule in rules] == []
+
+
+@pytest.mark.further
+def test_a_sample_agrees_with_the_servers_log(tmp_path: Path) -> None:
+    compare(SAMPLE, tmp_path)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("trouble", Trouble)
+def test_every_shape_and_pace_agrees_with_the_servers_log(tmp_path: Path, trouble: Trouble) -> None:
+    """The paces, clients and faults move on by one shape with each trouble."""
+    turn, paces = list(Trouble).index(trouble), list(Pace)
+    cases = [
+        Case(shape, paces[number % len(paces)], trouble, is_planned=number % 2 == 0)
+        for number, shape in enumerate(Shape, turn)
+    ]
+    compare(cases, tmp_path, turn)
