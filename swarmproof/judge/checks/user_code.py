@@ -42,7 +42,7 @@ def check(case: Case) -> Check | None:
     """None when nothing was raised."""
     if case.latency is None or not (raised := case.latency.evidence.raised):
         return None
-    accounting = Accounting(case)
+    accounting, users = Accounting(case), case.info.load.users or 1
     observations: list[Observation] = []
     found: list[_Finding] = []
     excused = 0
@@ -53,7 +53,7 @@ def check(case: Case) -> Check | None:
         observe = partial(Observation, kind, place.exception, text)
         # An assert that fails after a success may have found what the fault destroyed.
         caused = Counter({at_s: count for at_s, count in what.after_loss.items() if _in_fault(accounting, at_s)})
-        delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, case, case.latency)
+        delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, case.latency, users)
         if caused.total() + delayed.total() == what.count:
             caused += delayed
         excused += caused.total()
@@ -93,7 +93,7 @@ def _in_fault(accounting: Accounting, at_s: int, for_s: float = 0) -> bool:
     return accounting.fault_behind(Observation(SCRIPT_EXCEPTION, "", "", *period_ns)) is not None
 
 
-def _delayed_by_faults(what: Raised, accounting: Accounting, case: Case, latency: LatencyStore) -> Counter[int]:
+def _delayed_by_faults(what: Raised, accounting: Accounting, latency: LatencyStore, users: float) -> Counter[int]:
     """Count the exceptions that came some steps after a request which a fault broke, by that request's second.
 
     The user may finish its round of tasks after the recovery deadline. The load must then go on for as long as the
@@ -101,7 +101,7 @@ def _delayed_by_faults(what: Raised, accounting: Accounting, case: Case, latency
     """
     span = latency.span()
     rounds = max((latency.outcomes(name)[OK] for name in latency.operations() if what.delayed), default=0)
-    round_s = (span.end_s - span.begin_s) * (case.info.load.users or 1) / max(rounds, 1)
+    round_s = (span.end_s - span.begin_s) * users / max(rounds, 1)
     return Counter(
         {
             at_s: count

@@ -10,10 +10,11 @@ A fixed limit could not serve both tokens and heartbeats, so stalls are found af
 """
 
 import math
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
-from itertools import groupby
+from itertools import accumulate, groupby
 from typing import Final, NamedTuple
 
 from swarmproof.core.intervals import joined
@@ -57,23 +58,6 @@ class StreamStall(NamedTuple):
     proof: Proof
 
 
-class _Wait(NamedTuple):
-    """A long wait, with the median and p99 of comparable ones. Those are infinite if there are too few."""
-
-    period: Period
-    length_s: float
-    outcome: str
-    median_s: float
-    p99_s: float
-
-    @property
-    def is_unusual(self) -> bool:
-        return self.length_s >= STALL_FACTOR * self.p99_s
-
-    def stall(self, proof: Proof) -> StreamStall:
-        return StreamStall(*self.period, self.outcome != STOPPED, proof)
-
-
 class _Usual:
     """The answered waits of one kind, outside the disturbed periods: the time spent in each class, and its longest."""
 
@@ -97,28 +81,23 @@ class _Usual:
         """Whether there were too many waits for their lengths to be chance."""
         return self._total_s.get(0, 0.0) >= _ENOUGH_S or len(self._long) > _REGULAR_SECONDS
 
-    def median_and_p99_s(self, without_second: int | None) -> tuple[float, float] | None:
+    def quantile_s(self, share: float, without_second: int | None) -> float | None:
         """Leave out the long waits that ended about then, since they had the same cause. None without enough others."""
         spent = dict(sorted(self._total_s.items()))
         for second in () if without_second is None else range(without_second - 1, without_second + 2):
             for length_class, total_s in self._long.get(second, ()):
                 spent[length_class] -= total_s
-        if (whole_s := sum(spent.values())) < self._enough_s:
+        sums_s = list(accumulate(spent.values()))
+        if not sums_s or sums_s[-1] < self._enough_s:
             return None
-        return self._quantile_s(spent, whole_s * 0.5), self._quantile_s(spent, whole_s * 0.99)
-
-    def _quantile_s(self, spent: Mapping[int, float], wanted_s: float) -> float:
-        for length_class, total_s in spent.items():
-            if (wanted_s := wanted_s - total_s) <= 0:
-                return self._longest_s[length_class]
-        return max(self._longest_s.values())
+        return self._longest_s[list(spent)[bisect_left(sums_s, share * sums_s[-1])]]
 
 
 def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> list[StreamStall]:
     """Return the stalls of one request name, in order. No wait in a `disturbed` period counts as usual."""
     table = streams.by_name.get(name, {})
-    of_data = _joined(_data_stalls(table, disturbed))
-    of_events = _joined(_event_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed))
+    of_data = _joined(_stalls(table, disturbed, for_events=False))
+    of_events = _joined(_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed, for_events=True))
     return _joined([*of_data, *(one for one in of_events if not any(_explains(known, one) for known in of_data))])
 
 
@@ -144,44 +123,42 @@ def _joined(stalls: Iterable[StreamStall]) -> list[StreamStall]:
     return sorted(merged, key=lambda one: one.begin_s)
 
 
-def _long_waits(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[_Wait]:
+def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, for_events: bool) -> Iterator[StreamStall]:
     first, later = (_Usual(table, disturbed, is_first=is_first) for is_first in (True, False))
-    for key, waits in table.items():
-        if waits.longest_s >= (_LEAST_OPEN_S if key.outcome == STOPPED else _LEAST_S):
-            apart = key.second if key.outcome == ANSWERED else None
-            usual = later.median_and_p99_s(apart)
-            # A model may think for long before its first token, and a periodic stream may begin at any phase.
-            if key.is_first:
-                of_first, of_later = first.median_and_p99_s(apart), usual or (0.0, 0.0)
-                usual = of_first and (max(of_first[0], of_later[0]), max(of_first[1], of_later[1]))
-            yield _Wait(_period(key, waits), waits.longest_s, key.outcome, *(usual or (math.inf, math.inf)))
 
+    def usual_s(key: WaitKey, share: float) -> float:
+        # A model may think for long before its first token, and a periodic stream may begin at any phase.
+        apart = key.second if key.outcome == ANSWERED else None
+        of_later = later.quantile_s(share, apart)
+        of_its_kind = first.quantile_s(share, apart) if key.is_first else of_later
+        return math.inf if of_its_kind is None else max(of_its_kind, of_later or 0)
 
-def _data_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[StreamStall]:
     longest_s = max((waits.longest_s for key, waits in table.items() if key.outcome == ANSWERED), default=0.0)
-    for wait in _long_waits(table, disturbed):
-        is_answered = wait.outcome == ANSWERED
-        if wait.is_unusual or (is_answered and wait.p99_s == math.inf and _is_disturbed(wait.period, disturbed)):
-            yield wait.stall(Proof.UNUSUAL)
-        elif not is_answered and wait.length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
-            yield wait.stall(Proof.IDLE if wait.outcome == STOPPED else Proof.SUSPECT)
-        elif wait.length_s >= HANG_FACTOR * wait.median_s:
-            yield wait.stall(Proof.SUSPECT)
-
-
-def _event_stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period]) -> Iterator[StreamStall]:
-    """Behind heartbeats, a feed that has died looks like one with nothing more to say, unless a fault silenced it."""
-    waits, is_regular = list(_long_waits(table, disturbed)), _Usual(table, disturbed, is_first=False).is_regular
-    falls_quiet = any(
-        not _is_disturbed((wait.period[0], wait.period[0] + max(_LEAST_S, wait.p99_s)), disturbed)
-        for wait in waits
-        if wait.is_unusual and wait.outcome != ANSWERED
+    long_waits = [
+        (key, _period(key, waits), waits.longest_s, usual_s(key, 0.99))
+        for key, waits in table.items()
+        if waits.longest_s >= (_LEAST_OPEN_S if key.outcome == STOPPED else _LEAST_S)
+    ]
+    # Behind heartbeats, a feed that has died looks like one with nothing more to say, unless a fault silenced it.
+    falls_quiet = for_events and any(
+        not _is_disturbed((begin_s, begin_s + max(_LEAST_S, p99_s)), disturbed)
+        for key, (begin_s, _), length_s, p99_s in long_waits
+        if key.outcome != ANSWERED and length_s >= STALL_FACTOR * p99_s
     )
-    for wait in waits:
-        if wait.is_unusual and is_regular and (wait.outcome == STOPPED or not falls_quiet):
-            yield wait.stall(Proof.IDLE if falls_quiet else Proof.UNUSUAL)
-        elif wait.is_unusual or wait.length_s >= HANG_FACTOR * wait.median_s:
-            yield wait.stall(Proof.SUSPECT)
+    for key, period, length_s, p99_s in long_waits:
+        undecided = Proof.IDLE if key.outcome == STOPPED else Proof.SUSPECT
+        if length_s >= STALL_FACTOR * p99_s:
+            proof = undecided if falls_quiet else Proof.UNUSUAL
+            proof = proof if later.is_regular or not for_events else Proof.SUSPECT
+        elif not for_events and key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
+            proof = undecided
+        elif length_s >= HANG_FACTOR * usual_s(key, 0.5):
+            proof = Proof.SUSPECT
+        elif not for_events and key.outcome == ANSWERED and p99_s == math.inf and _is_disturbed(period, disturbed):
+            proof = Proof.UNUSUAL
+        else:
+            continue
+        yield StreamStall(*period, key.outcome != STOPPED, proof)
 
 
 def _period(key: WaitKey, waits: Waits) -> Period:
