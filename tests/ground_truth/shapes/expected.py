@@ -160,6 +160,12 @@ def _lasting(case: Case, answer: Answer) -> Iterator[tuple[str, bool]]:
     yield "a server that stays broken passes no limit", not any(answer.limits.values())
 
 
-def may_lack_evidence(case: Case) -> bool:
-    """Whether the case can show a known gap: a few failures among a few successes do not rule out VALID."""
-    return case.pace is Pace.VERY_SPARSE and case.trouble in (Trouble.HALF_FAIL_FOR_GOOD, Trouble.ENDPOINT_STAYS_BROKEN)
+def known_gaps(case: Case) -> set[str]:
+    """Return the rules that the product can break in this case. Tests report those as expected failures."""
+    if case.pace is Pace.VERY_SPARSE and case.trouble in (Trouble.HALF_FAIL_FOR_GOOD, Trouble.ENDPOINT_STAYS_BROKEN):
+        # A few failures among a few successes do not rule out VALID.
+        return {"a server that stays broken is not valid", "a server that stays broken passes no limit"}
+    if not case.is_planned and case.trouble in (Trouble.HALF_FAIL, Trouble.REPLICA_HANGS):
+        # Without a fault, the time in which other requests still succeeded can be left out.
+        return {"the outage is precise", "no limit below the harm passes"}
+    return set()

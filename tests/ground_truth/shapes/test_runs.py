@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.ground_truth.shapes.cases import Case, Pace, Shape
-from tests.ground_truth.shapes.expected import may_lack_evidence
+from tests.ground_truth.shapes.expected import known_gaps
 from tests.ground_truth.shapes.live import LiveRun
 from tests.ground_truth.shapes.server import Trouble
 
@@ -18,8 +18,8 @@ SAMPLE = [
     Case(Shape.LENIENT, Pace.BUSY, Trouble.STAYS_DEAD, is_planned=False),
     Case(Shape.LENIENT, Pace.BUSY, Trouble.KILLED, is_planned=True),
     Case(Shape.SEQUENCE, Pace.RELAXED, Trouble.KILLED, is_planned=True),
-    Case(Shape.WEIGHTS, Pace.BUSY, Trouble.PAUSED, is_planned=False),
-    Case(Shape.RARE_TASKS, Pace.FLAT_OUT, Trouble.HEALTHY, is_planned=False),
+    Case(Shape.WEIGHTS, Pace.FLAT_OUT, Trouble.PAUSED, is_planned=False),
+    Case(Shape.RARE_TASKS, Pace.BUSY, Trouble.HEALTHY, is_planned=False),
     Case(Shape.LOGIN, Pace.BUSY, Trouble.ENDPOINT_STAYS_BROKEN, is_planned=True),
 ]
 
@@ -28,11 +28,14 @@ def compare(cases: list[Case], folder: Path, first_client: int = 0) -> None:
     def mismatches(case: Case, client: str) -> list[str]:
         with LiveRun(case, client, folder / str(case)) as run:
             run.run()
-            return [f"{case}: {rule}" for rule in run.mismatches() if not may_lack_evidence(case)]
+            return run.mismatches()
 
     with ThreadPoolExecutor(len(cases)) as pool:
         found = pool.map(mismatches, cases, islice(cycle(CLIENTS), first_client, None))
-        assert [rule for rules in found for rule in rules] == []
+        broken = [(case, rule) for case, rules in zip(cases, found, strict=True) for rule in rules]
+    assert [f"{case}: {rule}" for case, rule in broken if rule not in known_gaps(case)] == []
+    if broken:
+        pytest.xfail(f"known gap: {broken[0][1]}")
 
 
 @pytest.mark.further

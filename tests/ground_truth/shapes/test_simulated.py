@@ -3,7 +3,7 @@
 import pytest
 
 from tests.ground_truth.shapes.cases import Case, Pace, Shape, cross
-from tests.ground_truth.shapes.expected import may_lack_evidence
+from tests.ground_truth.shapes.expected import known_gaps
 from tests.ground_truth.shapes.server import Trouble
 from tests.ground_truth.shapes.simulation import Simulation
 
@@ -22,6 +22,7 @@ SAMPLE = {
 )
 def test_the_answer_agrees_with_the_servers_log(case: Case) -> None:
     run = Simulation(case)
-    if may_lack_evidence(case) and run.mismatches():
-        pytest.xfail("a half-broken server passes under very sparse load")
-    assert run.mismatches() == [], (run.schedule, run.answer)
+    broken = run.mismatches()
+    assert set(broken) <= known_gaps(case), (run.schedule, run.answer)
+    if broken:
+        pytest.xfail(f"known gap: {broken[0]}")
