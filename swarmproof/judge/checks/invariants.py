@@ -78,7 +78,7 @@ def _gaps_in_load(case: Case) -> tuple[str, str]:
         has_results = bool(working & {*to_results, *effects.creating})
         failures = [sent[name] for name in failed]
         is_chance = max(failures, default=0) <= _FEW and 2 * sum(failures) < sum(sent[name] for name in working)
-        is_tested = is_chance and (has_results or not doubtful)
+        is_tested = (is_chance and (has_results or not doubtful)) or any(_is_update(name, pages) for name in working)
         if effects.has_changed_pages and (working or doubtful):
             is_tested, doubtful = True, doubtful if working else []
     if is_tested or not sent or _has_recorded_changes(case):
@@ -102,6 +102,12 @@ def _writes_among(names: Iterable[str], effects: LoadEffects | None) -> list[str
         return [name for name in names if not old_texts.is_read_or_login(name)]
     writes = [name for name in names if name.partition(" ")[0].upper() not in READING]
     return [name for name in writes if name not in effects.setup] or writes
+
+
+def _is_update(name: str, pages: set[str]) -> bool:
+    """Logins and searches are not sent with PUT or PATCH, nor posted to a page that an invariant reads."""
+    method, _, path = name.partition(" ")
+    return method in ("PUT", "PATCH") or (method == "POST" and path in pages)
 
 
 def _are_new_objects(paths: set[str]) -> bool:
