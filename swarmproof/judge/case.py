@@ -246,14 +246,12 @@ class Case:
     @cached_property
     def older_keys(self) -> list[str]:
         """The keys that the script named itself on an existing store, and that seem to have held data already."""
-        marks = [one.mark for one in self._clusters]
-        return keys_with_older_data(self.history, marks) if marks else []
+        return keys_with_older_data(self.history, [cluster.mark for cluster in self._clusters])
 
     @cached_property
     def older_objects(self) -> dict[str, list[str]]:
         """The same for queues, sets and counters, by workload."""
-        marks = [one.mark for one in self._clusters]
-        return objects_with_older_data(self.events.others, marks) if marks else {}
+        return objects_with_older_data(self.events.others, [cluster.mark for cluster in self._clusters])
 
     @cached_property
     def shared_keys(self) -> dict[str, SharedKeys]:

@@ -146,9 +146,8 @@ def _unless_certain(check: Check, keys: _Uncheckable) -> Check:
 
 
 def _excused(check: Check, keys: _Uncheckable, names: Sequence[str]) -> Check:
-    check = without_verdict(check)
-    del check.evidence["incomplete_records"]
-    return replace(check, reason=keys.reason(names), evidence=check.evidence | {keys.field: len(names)})
+    check = without_verdict(check, keys.reason(names))
+    return replace(check, evidence=check.evidence | {keys.field: len(names)})
 
 
 def unless_reply_was_replaced(check: Check, case: Case) -> Check:
@@ -166,9 +165,7 @@ def unless_reply_was_replaced(check: Check, case: Case) -> Check:
                 f"{check.reason} - but the store's client may have taken a reply of replace={one.status} for a "
                 "refusal; keep that status out of `refusals`, and select only writes, as with method=PUT"
             )
-            undecided = without_verdict(check)
-            del undecided.evidence["incomplete_records"]
-            return replace(undecided, reason=reason)
+            return without_verdict(check, reason)
     return check
 
 
@@ -180,8 +177,8 @@ def _partial(check: Check) -> str:
     return f"in the records that are left: {check.reason}"
 
 
-def without_verdict(check: Check) -> Check:
-    """Return the check without its verdict, and without anything that presents a violation as proven."""
+def without_verdict(check: Check, reason: str = "") -> Check:
+    """Remove the verdict, and all that presents a violation as proven. The default `reason` is incomplete records."""
     if check.verdict == NOT_APPLICABLE:
         return check
     evidence = {name: value for name, value in check.evidence.items() if name not in _ACCUSATIONS}
@@ -192,8 +189,8 @@ def without_verdict(check: Check) -> Check:
     return replace(
         check,
         verdict=UNKNOWN,
-        reason=_partial(check),
-        evidence=evidence | {"incomplete_records": True},
+        reason=reason or _partial(check),
+        evidence=evidence if reason else evidence | {"incomplete_records": True},
         brief="",
         counterexample=None,
         explanation=None,

@@ -90,9 +90,3 @@ class ReadBack:
         if self.unread and check.verdict == VALID:
             return replace(check, reason=f"{check.reason} (not read: {', '.join(self.unread)})")
         return check
-
-
-def field_of(whole: Any, name: str, kind: type) -> Any:
-    """A field of a JSON object; the empty value of its type when it is missing or has another type."""
-    value = whole.get(name) if isinstance(whole, dict) else None
-    return value if isinstance(value, kind) else kind()

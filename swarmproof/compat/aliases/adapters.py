@@ -80,3 +80,9 @@ def live_seconds(self: Any) -> Any:
         p50_us, p99_us = times.percentiles_us((50, 99))
         seconds.append(Second(at_s, ok, failed, unknown, cancelled, p50_us, p99_us, times.max_us, times.total > 0))
     return seconds
+
+
+def field_of(whole: Any, name: str, kind: type) -> Any:
+    """A field of a JSON object; the empty value of its type when it is missing or has another type."""
+    value = whole.get(name) if isinstance(whole, dict) else None
+    return value if isinstance(value, kind) else kind()

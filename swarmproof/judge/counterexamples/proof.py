@@ -6,6 +6,7 @@ If the judge finds no order for the rest even so, whoever checks the few operati
 none of them can be left out, there is nothing in them that does not matter.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterable
 from dataclasses import replace
 
@@ -87,14 +88,8 @@ class Proof:
         order = order[np.argsort(told.call[order], kind="stable")]
         if not self._contradict(order):
             return []
-        low, high = 1, len(order)
-        while low < high:
-            middle = (low + high) // 2
-            if self._contradict(order[:middle]):
-                high = middle
-            else:
-                low = middle + 1
-        return [int(place) for place in order[:high]]
+        count = bisect_left(range(len(order)), True, lo=1, key=lambda count: self._contradict(order[:count]))
+        return [int(place) for place in order[:count]]
 
     def _reduced(self, shown: list[int]) -> list[int]:
         """Leave out what can be left out: first in large parts, at last one by one, until none can go."""

@@ -80,7 +80,6 @@ class Wording:
             return told
         reads = [row for row in rows if self.is_read(row)]
         writes = [row for row in rows if not self.is_read(row)]
-        told = ""
         if any(self.history.before[row] == NONE for row in reads):
             return self.of_many(rows)
         if len(reads) == 1:

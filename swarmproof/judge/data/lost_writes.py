@@ -188,10 +188,7 @@ def keys_without_order(history: History, keys: Collection[int], limits: Limits) 
 def _first_return_of_groups(history: History, lineage: Lineage) -> Ints:
     """Per version: when the group of which it is the root was first known to be in place."""
     earliest = np.full(len(lineage.version_key), _LAST)
-    reads = np.flatnonzero(lineage.reads)
-    np.minimum.at(earliest, lineage.root[lineage.before[reads]], history.ret[reads])
-    writes = np.flatnonzero(lineage.writes & (lineage.wrote != NONE))
-    writes = writes[lineage.live[lineage.wrote[writes]]]
-    np.minimum.at(earliest, lineage.root[lineage.wrote[writes]], history.ret[writes])
+    rows, version, _ = lineage.live_operations(np.ones(len(history), np.bool_))
+    np.minimum.at(earliest, lineage.root[version], history.ret[rows])
     earliest[history.initial] = _FIRST
     return earliest

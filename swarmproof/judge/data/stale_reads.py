@@ -8,14 +8,13 @@ is the loss and not a stale read.
 Only keys that are not linearizable have any. Where their values cannot be told apart, only what is sure is counted.
 """
 
-from bisect import bisect_right
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from itertools import accumulate
 
 import numpy as np
 
-from swarmproof.judge.history import APPEND, NEVER, NONE, PUT, STATUS_FAIL, STATUS_OK, Bools, History, Ints, as_bytes
+from swarmproof.judge.history import APPEND, NEVER, NONE, PUT, STATUS_OK, Bools, History, Ints, as_bytes
+from swarmproof.judge.order.states import common_length
 from swarmproof.judge.order.versions import Lineage
 
 
@@ -64,14 +63,10 @@ def _by_lineage(
     history: History, lineage: Lineage, keys: Bools, lost: Mapping[int, tuple[Ints, int]]
 ) -> tuple[Ints, Ints]:
     """Of all keys at once: (read, newer)."""
-    wrote = np.flatnonzero(lineage.writes & keys[history.key] & (lineage.wrote != NONE))
-    wrote = wrote[lineage.live[lineage.wrote[wrote]]]
-    read = np.flatnonzero(lineage.reads & keys[history.key])
-    rows = np.concatenate((wrote, read))
-    version = np.concatenate((lineage.wrote[wrote], lineage.before[read]))
+    rows, version, is_read = lineage.live_operations(keys[history.key])
+    read = rows[is_read]
     if not len(read):
         return read, read
-    is_read = np.arange(len(rows)) >= len(wrote)
     # Each return a number of its own, so that the smallest names its row.
     by_return = np.argsort(history.ret[rows], kind="stable")
     rank = np.empty(len(rows), np.int64)
@@ -191,7 +186,7 @@ def _by_text(history: History, rows: Ints, lost: tuple[Ints, int] | None) -> tup
     pairs: list[tuple[int, int]] = []
     for row in reads.tolist():
         text = _text(history, row)
-        place = int(np.searchsorted(starts, _common(text, remained)))
+        place = int(np.searchsorted(starts, common_length(text, remained)))
         if place < len(first):
             _, newer, token = first[place]
             if history.ret[newer] < history.call[row] and token not in text:
@@ -202,51 +197,3 @@ def _by_text(history: History, rows: Ints, lost: tuple[Ints, int] | None) -> tup
 
 def _text(history: History, row: int) -> bytes:
     return as_bytes(history.values[int(history.before[row])] or "")
-
-
-def _common(one: bytes, other: bytes) -> int:
-    """How long both are the same."""
-    low, high = 0, min(len(one), len(other))
-    while low < high:
-        middle = (low + high + 1) // 2
-        if one[:middle] == other[:middle]:
-            low = middle
-        else:
-            high = middle - 1
-    return low
-
-
-# -- by time alone ---------------------------------------------------------------------------------------------------
-
-
-def overwritten_reads(history: History, rows: Ints) -> list[tuple[int, int]]:
-    """Return (read, newer) for the stale reads among the rows of one key that has only puts. Values may repeat.
-
-    `newer` is the first acknowledged put that began after every put of the value that was read had taken effect.
-    """
-    puts = sorted(rows[history.is_write[rows] & (history.status[rows] != STATUS_FAIL)].tolist(), key=history.call.item)
-    reads = rows[history.is_read[rows]].tolist()
-    first_seen: dict[int, int] = {}
-    for row in sorted(reads, key=history.ret.item):
-        first_seen.setdefault(history.before.item(row), history.ret.item(row))
-    # By version, the calls of its puts, and by when all up to each had taken effect.
-    calls: dict[int, list[int]] = {}
-    ends: dict[int, list[int]] = {}
-    for row in puts:
-        version = history.wrote.item(row)
-        calls.setdefault(version, []).append(history.call.item(row))
-        ends[version] = before = ends.get(version, [])
-        before.append(max([history.ret.item(row), *before[-1:]]))
-    for version, seen_ns in first_seen.items():
-        if len(ends.get(version, ())) == 1:
-            ends[version][0] = min(ends[version][0], max(seen_ns, calls[version][0]))
-    acknowledged = [row for row in puts if history.status.item(row) == STATUS_OK]
-    first_done = list(accumulate(reversed(acknowledged), lambda *two: min(two, key=history.ret.item)))[::-1]
-    pairs = []
-    for row in reads:
-        version = history.before.item(row)
-        if begun := bisect_right(calls.get(version, ()), history.ret.item(row)):
-            later = bisect_right(acknowledged, ends[version][begun - 1], key=history.call.item)
-            if later < len(acknowledged) and history.ret.item(first_done[later]) < history.call.item(row):
-                pairs.append((row, first_done[later]))
-    return pairs

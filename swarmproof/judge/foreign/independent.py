@@ -23,10 +23,11 @@ def with_keys_unpacked(events: list[Event], *, values_may_be_pairs: bool = False
         return events
     if values_may_be_pairs and not any(map(_names_key, events)):
         return events
-    return [
-        event._replace(key=event.value[0], value=event.value[1], told=event.told and event.value[1] is not None)
-        for event in events
-    ]
+    return list(map(with_key_unpacked, events))
+
+
+def with_key_unpacked(event: Event) -> Event:
+    return event._replace(key=event.value[0], value=event.value[1], told=event.told and event.value[1] is not None)
 
 
 def _names_key(event: Event) -> bool:

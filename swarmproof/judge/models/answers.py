@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.foreign.independent import with_key_unpacked
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.records.histories.operations import FAIL, HistoryError
 
@@ -106,11 +107,7 @@ def with_keys(events: Sequence[Event]) -> Sequence[Event]:
     """With the key in `key`, also where the history has it in the value."""
     if (events and events[0].key is not None) or not _keys_in_values(events):
         return events
-    return [
-        event._replace(key=event.value[0], value=event.value[1], told=event.told and event.value[1] is not None)
-        for event in events
-        if event.value is not None
-    ]
+    return [with_key_unpacked(event) for event in events if event.value is not None]
 
 
 def _keys_in_values(events: Sequence[Event]) -> bool:

@@ -18,7 +18,7 @@ Keys with appends are not handled here; their values alone tell the order.
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from swarmproof.judge.history import APPEND, CAS, DELETE, FAILED_CAS, GET, NEVER, Value
+from swarmproof.judge.history import APPEND, CAS, DELETE, FAILED_CAS, GET, Value
 from swarmproof.judge.order.steps import Step, named_labels
 
 
@@ -86,10 +86,7 @@ def _place_what_others_demand(
 ) -> None:
     """Unanswered writes that nobody read, but a cas followed from: each directly before its follower."""
     done = set(version_of)
-    number = 0
-    while number < len(placed):
-        (version, rank), _, step = placed[number]
-        number += 1
+    for (version, rank), _, step in placed:  # including those that are added here
         if isinstance(step, _Gap) or step.kind != CAS or step.before is None or step.before in done:
             continue
         writer = writers.get(step.before)
@@ -99,56 +96,38 @@ def _place_what_others_demand(
         placed.append(((version, rank - 1), writer.call, writer))
 
 
-def _fill_gaps(order: list[Step | _Gap], spare: list[Step]) -> list[tuple[Step, int | None]] | None:
+def _fill_gaps(order: list[Step | _Gap], spare: list[Step]) -> list[Step] | None:
     """The order with a spare delete in each gap, and before each cas that demands an absent key which is not.
 
-    Gives (step, label of the tombstone that it makes). None when there are too few, or they were called too late.
+    None when there are too few. Whether they were called in time is for `_holds` to decide.
     """
-    filled: list[tuple[Step | None, int | None]] = []
+    spare = sorted(spare, key=lambda step: -step.call)
+    filled: list[Step] = []
     value: Value = None
     for entry in order:
-        if isinstance(entry, _Gap):
-            filled.append((None, entry.label))
+        if isinstance(entry, _Gap) or (entry.kind == CAS and entry.before is None and value is not None):
+            if not spare:
+                return None
+            filled.append(spare.pop()._replace(label=entry.label))  # a cas has no label
             value = None
-            continue
-        if entry.kind == CAS and entry.before is None and value is not None:
-            filled.append((None, None))
-        if entry.kind not in (GET, FAILED_CAS):
-            value = entry.value  # None after a delete
-        filled.append((entry, entry.label))
-    spare = sorted(spare, key=lambda step: -step.call)
-    open_until = NEVER
-    deadlines: list[int] = []
-    for step, _ in reversed(filled):
-        if step is None:
-            deadlines.append(open_until)
-        else:
-            open_until = min(open_until, step.ret)
-    if len(deadlines) > len(spare):
-        return None
-    result: list[tuple[Step, int | None]] = []
-    for step, label in filled:
-        if step is not None:
-            result.append((step, label))
-            continue
-        delete = spare.pop()
-        if delete.call > deadlines.pop():
-            return None
-        result.append((delete, label))
-    return result
+        if isinstance(entry, Step):
+            filled.append(entry)
+            if entry.kind not in (GET, FAILED_CAS):
+                value = entry.value  # None after a delete
+    return filled
 
 
-def _holds(order: Sequence[tuple[Step, int | None]], steps: Sequence[Step]) -> bool:
+def _holds(order: Sequence[Step], steps: Sequence[Step]) -> bool:
     """Whether this order is one of all required steps, within their intervals, in which every reply is right."""
     known, _ = named_labels(steps)
     required = {step.row for step in steps if step.required}
-    if not required <= {step.row for step, _ in order}:
+    if not required <= {step.row for step in order}:
         return False
     value: Value = None
     tomb: int | None = None
     used: set[int] = set()
-    latest_call = order[0][0].call if order else 0
-    for step, label in order:
+    latest_call = order[0].call if order else 0
+    for step in order:
         latest_call = max(latest_call, step.call)
         if step.ret < latest_call:
             return False
@@ -156,11 +135,11 @@ def _holds(order: Sequence[tuple[Step, int | None]], steps: Sequence[Step]) -> b
             if step.before != value or (value is None and step.label in known and step.label != tomb):
                 return False
         elif step.kind == DELETE:
-            if label is not None and label in used:  # the same tombstone again: it must still stand
-                if value is not None or tomb != label:
+            if step.label in used:  # the same tombstone again: it must still stand
+                if value is not None or tomb != step.label:
                     return False
                 continue
-            value, tomb = None, label if label is not None else -1
+            value, tomb = None, step.label if step.label is not None else -1
             used.add(tomb)
         else:
             if step.kind == CAS and step.before != value:

@@ -73,7 +73,7 @@ def _keys_with(history: History, rows: Bools) -> Bools:
 def _refuse_null_writes(history: History, lineage: Lineage) -> None:
     """A write of null cannot be told from a delete by its readers."""
     rows = np.flatnonzero(lineage.writes & (lineage.wrote != NONE))
-    nulls = rows[lineage.wrote[rows] == history.initial[history.key[rows]]] if len(rows) else rows
+    nulls = rows[lineage.wrote[rows] == history.initial[history.key[rows]]]
     for key in np.unique(history.key[nulls]).tolist():
         lineage.undecided[key] = "a write of null"
     lineage.parent[history.initial] = NONE
@@ -138,7 +138,7 @@ def _find_unwritten(history: History, lineage: Lineage) -> None:
 def _find_split_brains(history: History, lineage: Lineage) -> None:
     children = np.flatnonzero(lineage.live & (lineage.parent != NONE) & (lineage.writer != NONE))
     above = lineage.parent[children]
-    twice = np.bincount(above, minlength=len(lineage.version_key)) > 1 if len(above) else np.zeros(0, np.bool_)
+    twice = np.bincount(above, minlength=len(lineage.version_key)) > 1
     if not twice.any():
         return
     siblings = children[twice[above]]

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from swarmproof.judge.findings import NO_ORDER, REFUSED_MATCH, Finding
-from swarmproof.judge.history import NONE, STATUS_FAIL, Bools, History
+from swarmproof.judge.history import NONE, Bools, History
 from swarmproof.judge.order import zones
 from swarmproof.judge.order.by_version import explained_by_versions
 from swarmproof.judge.order.lineage import Lineage, trace
@@ -54,7 +54,7 @@ def check(history: History, limits: Limits | None = None) -> Linearizability:
     limits = limits or Limits()
     lineage = trace(history)
     result = Linearizability(lineage)
-    result.operations = int((lineage.reads | (lineage.writes & (history.status != STATUS_FAIL))).sum())
+    result.operations = int((lineage.reads | lineage.writes).sum())
     contradictions = _contradictions(history, lineage)
     doubtful = set(lineage.undecided) | lineage.guessed
     to_search = set(lineage.undecided) | (lineage.guessed & set(contradictions))
@@ -99,20 +99,7 @@ def refused_matches(history: History) -> dict[int, Finding]:
 
 def _zone_findings(history: History, lineage: Lineage, excluded: Bools) -> list[Finding]:
     """Lay the live operations out in groups and slots, and look for conflicts."""
-    wrote = np.flatnonzero(lineage.writes & (lineage.wrote != NONE))
-    versions = lineage.wrote[wrote]
-    fit = lineage.live[versions] & ~excluded[history.key[wrote]]
-    wrote, written = wrote[fit], versions[fit]
-    read = np.flatnonzero(lineage.reads)
-    read = read[~excluded[history.key[read]]]
-    seen = lineage.before[read]
-
-    rows = np.concatenate((wrote, read))
-    version = np.concatenate((written, seen))
-    if not len(rows):
-        return []
-    is_read = np.zeros(len(rows), np.int64)
-    is_read[len(wrote) :] = 1
+    rows, version, is_read = lineage.live_operations(~excluded[history.key])
     group = lineage.root[version]
     slot = 2 * lineage.depth[version] + is_read
     initial = np.zeros(len(lineage.version_key), np.bool_)

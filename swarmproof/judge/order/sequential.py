@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from swarmproof.judge.findings import BACK, CROSSED, NO_ORDER, ORDER, ZONES, Finding
-from swarmproof.judge.history import CAS, DELETE, NEVER, NONE, Bools, History, Ints, by_key
+from swarmproof.judge.history import CAS, DELETE, NEVER, NONE, History, Ints, by_key
 from swarmproof.judge.order.by_session import explained_by_sessions, shorter_lists
 from swarmproof.judge.order.linearizability import Linearizability, refused_matches
 
@@ -81,15 +81,11 @@ class _Layout:
         asked = np.zeros(len(history.keys), np.bool_)
         asked[list(keys)] = True
         asked[list(lineage.undecided)] = False
-        wrote = np.flatnonzero(lineage.writes & asked[history.key] & (lineage.wrote != NONE))
-        wrote = wrote[lineage.live[lineage.wrote[wrote]]]
-        read = np.flatnonzero(lineage.reads & asked[history.key])
-        rows = np.concatenate((wrote, read))
-        version = np.concatenate((lineage.wrote[wrote], lineage.before[read]))
-        self.is_write = np.arange(len(rows)) < len(wrote)
+        rows, version, is_read = lineage.live_operations(asked[history.key])
+        self.is_write = ~is_read
         self.rows = rows
         self.call, self.ret = history.call[rows], history.ret[rows]
-        self.slot = 2 * lineage.depth[version] + ~self.is_write
+        self.slot = 2 * lineage.depth[version] + is_read
         roots, self.group = np.unique(lineage.root[version], return_inverse=True)
         self.key_of_group = lineage.version_key[roots]
         first = np.full(len(roots), NONE)  # the write that begins each group
@@ -146,7 +142,6 @@ class _Layout:
         together = np.stack((session[order], key[order]))
         call, ret = self.call[order], self.ret[order]
         found: list[tuple[Ints, Ints]] = []
-        at_once: Bools = np.ones(0, np.bool_)
         distance, most = 0, 1
         while distance < most and distance + 1 < len(order):
             distance += 1

@@ -75,7 +75,7 @@ class States:
             shorter.append(value)
             if number + 1 < len(ordered) and ordered[number + 1].startswith(value):  # type: ignore[arg-type]
                 continue
-            shared = _common_length(before, value)
+            shared = common_length(before, value)
             at = {length: state for length, state in at.items() if length <= shared}
             begins, steps_up = _take_apart(value, bases, appends)
             useful = {len(short) for short in shorter} | set(at)
@@ -156,7 +156,7 @@ def _take_apart(
     return begins, steps
 
 
-def _common_length(one: Text, other: Text) -> int:
+def common_length(one: Text, other: Text) -> int:
     """How many first characters two texts share."""
     low, high = 0, min(len(one), len(other))
     while low < high:

@@ -37,6 +37,14 @@ class Lineage:
         """Keep the first finding of a key."""
         self.findings.setdefault(key, Finding(key, kind, rows, detail))
 
+    def live_operations(self, among: Bools) -> tuple[Ints, Ints, Bools]:
+        """Return the live writes and then the reads `among` the rows: row, version, and whether it is a read."""
+        wrote = np.flatnonzero(self.writes & among & (self.wrote != NONE))
+        wrote = wrote[self.live[self.wrote[wrote]]]
+        read = np.flatnonzero(self.reads & among)
+        rows = np.concatenate((wrote, read))
+        return rows, np.concatenate((self.wrote[wrote], self.before[read])), np.arange(len(rows)) >= len(wrote)
+
     def add_versions(self, key: int, count: int) -> list[int]:
         """New versions without a value (tombstones) of ``key``."""
         first = len(self.version_key)

@@ -260,8 +260,6 @@ def _cycle_in_time(edges: Edges, wanted: Class, rank: Ints, moments: Moments) ->
 def _without_joints(graph: _Graph, refutes: str, nodes: list[int], kinds: list[int]) -> Cycle:
     """What leads to a joint leads on with the same kind; of a client's transactions in a row two are enough."""
     pairs = [(node % graph.nodes, kind) for node, kind in zip(nodes, kinds, strict=True)]
-    if pairs[0][0] >= graph.transactions:
-        pairs = [*pairs[1:], pairs[0]]
     pairs = [pair for pair in pairs if pair[0] < graph.transactions]
     before = [pairs[-1], *pairs[:-1]]
     pairs = [pair for pair, last in zip(pairs, before, strict=True) if (last[1], pair[1]) != (SESSION, SESSION)]

@@ -1,6 +1,7 @@
 """Anomalies that show in one or two transactions, without a cycle: in what was read, not in who came before whom."""
 
 from collections.abc import Callable, Iterator
+from functools import partial
 
 import numpy as np
 
@@ -21,6 +22,13 @@ from swarmproof.judge.transactions.anomalies import (
 )
 from swarmproof.judge.transactions.columns import STATUS_FAIL, Ints, Transactions
 from swarmproof.judge.transactions.versions import NONE, Versions
+
+_WITHIN_TRANSACTION = {
+    UNREPEATABLE_READ: "read {key} twice, first {0}, then {1}",
+    OWN_WRITE_MISSED: "appended to {key}, and its next read does not end with that",
+    OWN_APPENDS_TORN: "appended twice to {key}, and only the second one is there, or they are in reverse",
+    FUTURE_READ: "read in {key} what it appended only afterwards",
+}
 
 
 def direct_anomalies(history: Transactions, versions: Versions) -> list[Anomaly]:
@@ -44,24 +52,16 @@ def _made(name: str, rows: Ints, tell: Callable[[int], tuple[tuple[int, ...], st
 def _of_versions(history: Transactions, versions: Versions) -> Iterator[Anomaly]:
     reads = history.reads
 
-    def reader(version: int) -> int:
-        """Who read this version first."""
-        key = versions.key[version]
+    def tell(template: str, version: int) -> tuple[tuple[int, ...], str]:
+        """Describe the first read of this version."""
+        key, element = versions.key[version], history.element(int(versions.element[version]))
         shows = np.flatnonzero((reads.key == key) & (versions.last >= version))
-        return int(reads.transaction[shows[np.argmin(history.moments.call[reads.transaction[shows]])]])
+        who = int(reads.transaction[shows[np.argmin(history.moments.call[reads.transaction[shows]])]])
+        return (who,), f"T{who} read {element!r} {template.format(key=history.keys[key])}"
 
-    def stranger(version: int) -> tuple[tuple[int, ...], str]:
-        who = reader(version)
-        key, element = history.keys[versions.key[version]], history.element(int(versions.element[version]))
-        return (who,), f"T{who} read {element!r} in {key}, which no client appended"
-
-    def twice(version: int) -> tuple[tuple[int, ...], str]:
-        who = reader(version)
-        key, element = history.keys[versions.key[version]], history.element(int(versions.element[version]))
-        return (who,), f"T{who} read {element!r} twice in {key}, which was appended once"
-
-    yield from _made(UNWRITTEN, np.flatnonzero(versions.writer == NONE), stranger)
-    yield from _made(DUPLICATE, versions.duplicates, twice)
+    unwritten = np.flatnonzero(versions.writer == NONE)
+    yield from _made(UNWRITTEN, unwritten, partial(tell, "in {key}, which no client appended"))
+    yield from _made(DUPLICATE, versions.duplicates, partial(tell, "twice in {key}, which was appended once"))
     if history.incompatible:
         first = history.incompatible[0]
         place = first.fork
@@ -164,35 +164,20 @@ def _within_transactions(history: Transactions, versions: Versions) -> Iterator[
     same = (transaction[one] == transaction[next_one]) & (key[one] == key[next_one])
     before, after = length[one], length[next_one]
 
-    def steps(place: int) -> tuple[int, str]:
+    def tell(name: str, place: int) -> tuple[tuple[int, ...], str]:
         row = next_one[place]
-        return int(transaction[row]), str(history.keys[key[row]])
-
-    def unrepeatable(place: int) -> tuple[tuple[int, ...], str]:
-        who, name = steps(place)
-        return (who,), f"T{who} read {name} twice, first {_elements(before[place])}, then {_elements(after[place])}"
-
-    def own_missed(place: int) -> tuple[tuple[int, ...], str]:
-        who, name = steps(place)
-        return (who,), f"T{who} appended to {name}, and its next read does not end with that"
-
-    def torn(place: int) -> tuple[tuple[int, ...], str]:
-        who, name = steps(place)
-        return (who,), f"T{who} appended twice to {name}, and only the second one is there, or they are in reverse"
-
-    def future(place: int) -> tuple[tuple[int, ...], str]:
-        who, name = steps(place)
-        return (who,), f"T{who} read in {name} what it appended only afterwards"
+        who, lengths = int(transaction[row]), (_elements(before[place]), _elements(after[place]))
+        return (who,), f"T{who} {_WITHIN_TRANSACTION[name].format(*lengths, key=history.keys[key[row]])}"
 
     reading, read_before = is_read[next_one], is_read[one]
-    changed = same & reading & (before != after)
-    yield from _made(UNREPEATABLE_READ, np.flatnonzero(changed & read_before), unrepeatable)
-    yield from _made(OWN_WRITE_MISSED, np.flatnonzero(changed & ~read_before), own_missed)
-    wrong = same & ~reading & ~read_before & (after > 0) & ((before > after) | (before < 0))
-    yield from _made(OWN_APPENDS_TORN, np.flatnonzero(wrong), torn)
-    yield from _made(
-        FUTURE_READ, np.flatnonzero(same & ~reading & read_before & (after > 0) & (after <= before)), future
-    )
+    changed, appended = same & reading & (before != after), same & ~reading & (after > 0)
+    for name, wrong in (
+        (UNREPEATABLE_READ, changed & read_before),
+        (OWN_WRITE_MISSED, changed & ~read_before),
+        (OWN_APPENDS_TORN, appended & ~read_before & ((before > after) | (before < 0))),
+        (FUTURE_READ, appended & read_before & (after <= before)),
+    ):
+        yield from _made(name, np.flatnonzero(wrong), partial(tell, name))
 
     # Two that read the same version first, and appended to it.
     first = np.concatenate([[True], ~same]) if len(rows) else np.zeros(0, np.bool_)

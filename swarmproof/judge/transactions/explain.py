@@ -54,10 +54,8 @@ def anomaly_of(cycle: Cycle, moments: Moments, step: Callable[[int, int, int], s
         _in_order(moments, one, other, kind) or step(one, other, kind)
         for one, other, kind in zip(cycle.transactions, following, cycle.kinds, strict=True)
     ]
-    meaning = next((text for known, text in _MEANING.items() if known == name), None)
-    if meaning is None:
-        meaning = "a transaction's writes were missed by one that began later"
-    elif name == WRITE_SKEW and len(cycle.transactions) > 2:
+    meaning = _MEANING.get(name, "a transaction's writes were missed by one that began later")
+    if name == WRITE_SKEW and len(cycle.transactions) > 2:
         meaning = "there is no order of these transactions that explains what each read"
     kinds = tuple(KINDS[kind] for kind in cycle.kinds)
     sentence = f"{meaning}: {'; '.join(steps)}"

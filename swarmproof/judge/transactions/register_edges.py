@@ -37,8 +37,7 @@ def edges_of_registers(history: Registers, *, timed: bool) -> tuple[Edges, Edges
     found.add(reads.transaction, next_writer, RW)
 
     # All other writes of a key come after the versions that are known to follow its initial one.
-    end = _ends(following, initial)
-    in_chain = _chained(following, initial)
+    in_chain, end = _chains(following, initial)
     others = np.flatnonzero(~in_chain[: len(writes.key)])
     last = end[writes.key[others]]
     joint = count + writes.key[others]
@@ -51,27 +50,15 @@ def edges_of_registers(history: Registers, *, timed: bool) -> tuple[Edges, Edges
     return edges, _in_time(history, edges, ~replaces) if timed else None
 
 
-def _chained(following: Ints, initial: Ints) -> Bools:
-    """The versions that follow an initial one, one after another."""
-    chained = np.zeros(len(following), np.bool_)
-    now = initial
-    while len(now):
-        now = following[now]
-        now = now[now != NONE]
-        now = now[~chained[now]]
-        chained[now] = True
-    return chained
-
-
-def _ends(following: Ints, initial: Ints) -> Ints:
-    """Of every key the last version that is known to follow its initial one."""
+def _chains(following: Ints, initial: Ints) -> tuple[Bools, Ints]:
+    """Return the versions that are known to follow an initial one, and the last of them for each key."""
     end = initial.copy()
     seen = np.zeros(len(following), np.bool_)
     while True:
         after = following[end]
         more = (after != NONE) & ~seen[np.maximum(after, 0)]
         if not more.any():
-            return end
+            return seen, end
         end = np.where(more, after, end)
         seen[after[more]] = True
 

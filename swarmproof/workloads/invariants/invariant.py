@@ -236,17 +236,15 @@ class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
 
     def sees_other_answers(self) -> bool:
         """Send the function's requests again if they only read, and return whether any response differs."""
+        reads = self.client.repeatable_reads()
         try:
             with self._time_limit():
-                for read in self.client.repeatable_reads():
-                    if not all(self.client.answers_alike(*read) for _ in self._replays()):
+                for read in reads:
+                    if not all(self.client.answers_alike(*read) for _ in _repetitions(_REPEATS_S / len(reads))):
                         return True
         except ReadError:
             return True
         return False
-
-    def _replays(self) -> Iterator[int]:
-        return _repetitions(_REPEATS_S / len(self.client.repeatable_reads()))
 
     def is_repeatable(self) -> bool:
         """Return whether the call has left the script's variables alone, and had no other means of writing."""

@@ -5,14 +5,14 @@ Only the contents of the final reads count. After a loss, they and the earlier r
 
 from collections import Counter
 from collections.abc import Collection
-from itertools import pairwise
 from typing import Any
 
 import numpy as np
 
 from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses
 from swarmproof.judge.foreign.events import mixed
-from swarmproof.judge.transactions.columns import STATUS_OK, Ints, Transactions
+from swarmproof.judge.history import by_key
+from swarmproof.judge.transactions.columns import STATUS_OK, Transactions
 from swarmproof.judge.transactions.explain import shown
 from swarmproof.judge.transactions.versions import appended_twice
 from swarmproof.judge.verdict import Check
@@ -40,7 +40,8 @@ def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
     is_unique = appended_twice(history) is None
     last_ns: dict[Any, int] = {}
     lost: dict[int, int] = {}  # by append, a final read that lacks it
-    for name, rows in _by_key(history, sure).items():
+    for key, rows in by_key(appends.key, sure).items():
+        name = history.keys[key]
         returned_ns = moments.ret[appends.transaction[rows]]
         last_ns[name] = int(returned_ns.max())
         elements = [history.elements[number] for number in appends.value[rows].tolist()]
@@ -66,13 +67,6 @@ def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
         first = min(lost, key=lambda row: moments.call[appends.transaction[row]])
         found.example = _example(history, first, lost[first])
     return found
-
-
-def _by_key(history: Transactions, rows: Ints) -> dict[Any, Ints]:
-    rows = rows[np.argsort(history.appends.key[rows], kind="stable")]
-    keys, first = np.unique(history.appends.key[rows], return_index=True)
-    bounds = pairwise([*first.tolist(), len(rows)])
-    return {history.keys[key]: rows[begin:end] for key, (begin, end) in zip(keys.tolist(), bounds, strict=True)}
 
 
 def _count_duplicates(history: Transactions, final: FinalReads, found: Losses) -> None:

@@ -68,13 +68,12 @@ def check(case: Case) -> Check:
     gaps: list[str] = []
     unhealed: list[Observation] = []
     details: list[dict[str, Any]] = []
-    effective = 0
+    effective = sum(fault.took_effect for fault in faults)
     for fault in faults:
         gap, detail = _judge(case, fault)
         if deploy := coverage_of(case, fault):
             gap, skipped = deploy.gap or gap, skipped + deploy.not_checked
             detail["succeeded_after_rollout"] = deploy.succeeded
-        effective += fault.took_effect
         details.append(detail)
         if gap:
             gaps.append(f"{_title(case, fault)} {gap}")

@@ -63,9 +63,8 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
         "lost_at_least": bool(missing or uncovered or (lost and (history.kind[acknowledged] != APPEND).any())),
     }
     if lost:
-        gone = sum(len(missed) for missed, _ in lost.values())
         reason = (
-            f"{share(gone, len(acknowledged), 'acknowledged write')} missing from the final reads, "
+            f"{share(evidence['lost_writes'], len(acknowledged), 'acknowledged write')} missing from the final reads, "
             f"on {len(lost)} of {plural(len(written), 'key')}"
         )
         keys = tuple(history.keys[key] for key in lost)

@@ -9,7 +9,6 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.records.measurements.metrics import BUILT_IN, GROUP, METRIC, UNFINISHED
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.measurements.stream_waits import lower_bound_s
@@ -41,17 +40,30 @@ class Measured(Protocol):
 def why_undecided(case: Measured, limit: Limit) -> str:
     """Why a limit that the samples keep is unknown nevertheless; "" when it is kept."""
     store = case.latency
-    is_upper_limit = limit.metric in (*PERCENTILES, "mean", "max") and limit.sign in ("<", "<=")
+    is_upper_limit = limit.metric in (*PERCENTILES, "mean", "max") and limit.is_upper
     if store is None or not is_upper_limit or limit.phase == BEFORE:
         return ""
+    # A waiting user sends nothing more, so a hang adds one sample per user, however long it lasts. It is weighed by
+    # its share of the users' time instead.
+    span, long_s = store.measured().span(), max(limit.value, BLOCKED_AFTER_S)
+    tolerated_s = _tolerated_s(case, limit, span.end_s - span.begin_s)
     wanted = find_request(store, limit.operation)
     if info := find_metric(store, limit.operation):
         if info.kind == GROUP:
-            return _why_group_is_undecided(case, store, limit, info)
+            blocks = info.totals[UNFINISHED].distribution().above(long_s)
+            if blocks.sum <= tolerated_s:
+                return ""
+            return (
+                f"{plural(blocks.count, 'block')} had not ended after up to {blocks.maximum:.1f} s, "
+                "and the waiting users began no further ones"
+            )
         if not info.is_time:
             return ""
-        if why := _why_streams_are_undecided(case, store, limit, info):
-            return why
+        unended = store.evidence.streams.unended.get(info.name, {}).items()
+        streams = [(count, lower_bound_s(length_class)) for (_, length_class), count in unended]
+        if waited := _long_waits(streams, long_s, tolerated_s, "stream", "had waited for"):
+            return f"{waited} when the load ended, and added no further values meanwhile"
+        tolerated_s = 0.0 if limit.metric == "max" else tolerated_s
         # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
         wanted = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
     # The request that such a user waits for has no name yet; it is not one of our own clients'.
@@ -60,49 +72,18 @@ def why_undecided(case: Measured, limit: Limit) -> str:
         longest_s = store.evidence.longest_blocked_s
         if longest_s + BLOCKED_AFTER_S > limit.value:
             return blocked_text(store.evidence)
-    # A waiting user sends nothing more, so a hang adds one sample per user, however long it lasts. It is weighed by
-    # its share of the users' time instead.
-    waits = [
-        (count, longest_us / 1e6)
-        for name, (count, longest_us) in store.unanswered().items()
-        if (not wanted or name == wanted) and longest_us / 1e6 > max(limit.value, BLOCKED_AFTER_S)
-    ]
-    span = store.measured().span()
-    tolerated_s = 0.0 if info and limit.metric == "max" else _tolerated_s(case, limit, span.end_s - span.begin_s)
+    requests = [(count, us / 1e6) for name, (count, us) in store.unanswered().items() if not wanted or name == wanted]
+    waited = _long_waits(requests, long_s, tolerated_s, "request", "had no response after")
+    return f"{waited}, and the waiting users sent no further requests" if waited else ""
+
+
+def _long_waits(waits: list[tuple[int, float]], long_s: float, tolerated_s: float, thing: str, verb: str) -> str:
+    """Describe the waits over `long_s`, if together they exceed `tolerated_s`. Each is a count and a length."""
+    waits = [(count, waited_s) for count, waited_s in waits if waited_s > long_s]
     if not waits or sum(count * waited_s for count, waited_s in waits) <= tolerated_s:
         return ""
-    return (
-        f"{plural(sum(count for count, _ in waits), 'request')} had no response after up to "
-        f"{max(waited_s for _, waited_s in waits):.1f} s, and the waiting users sent no further requests"
-    )
-
-
-def _why_group_is_undecided(case: Measured, store: LatencyStore, limit: Limit, info: MetricInfo) -> str:
-    """As for requests: a block that hangs is one sample, so it is weighed by its share of the users' time."""
-    waits = info.totals[UNFINISHED].distribution().above(max(limit.value, BLOCKED_AFTER_S))
-    span = store.measured().span()
-    if waits.sum <= _tolerated_s(case, limit, span.end_s - span.begin_s):
-        return ""
-    return (
-        f"{plural(waits.count, 'block')} had not ended after up to {waits.maximum:.1f} s, "
-        "and the waiting users began no further ones"
-    )
-
-
-def _why_streams_are_undecided(case: Measured, store: LatencyStore, limit: Limit, info: MetricInfo) -> str:
-    """Likewise for the streams that were waiting at the end."""
-    waits = [
-        (count, waited_s)
-        for (_, length_class), count in store.evidence.streams.unended.get(info.name, {}).items()
-        if (waited_s := lower_bound_s(length_class)) > max(limit.value, BLOCKED_AFTER_S)
-    ]
-    span = store.measured().span()
-    if sum(count * waited_s for count, waited_s in waits) <= _tolerated_s(case, limit, span.end_s - span.begin_s):
-        return ""
-    return (
-        f"{plural(sum(count for count, _ in waits), 'stream')} had waited for up to "
-        f"{max(waited_s for _, waited_s in waits):.1f} s when the load ended, and added no further values meanwhile"
-    )
+    longest_s = max(waited_s for _, waited_s in waits)
+    return f"{plural(sum(count for count, _ in waits), thing)} {verb} up to {longest_s:.1f} s"
 
 
 def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
@@ -110,7 +91,7 @@ def hidden_wait(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequ
     load = case.info.load
     # Each request that was due is a sample. A late task delays only its first one, which may have another name.
     counts_waits = load.is_open and not load.unscheduled_classes and not (load.rate_counts == TASKS and limit.operation)
-    if counts_waits or limit.metric not in (*PERCENTILES, "mean") or limit.sign not in ("<", "<="):
+    if counts_waits or limit.metric not in (*PERCENTILES, "mean") or not limit.is_upper:
         return ""
     long_s = max(limit.value, BLOCKED_AFTER_S)
     if info := find_metric(store, limit.operation):

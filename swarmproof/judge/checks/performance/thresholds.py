@@ -168,28 +168,24 @@ def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, s
 def _evaluate(case: "Case", limit: Limit) -> tuple[float | None, bool, str]:
     if limit.metric == RECOVERY:
         return _recovery(case, limit)
-    measured = _measure(case, limit)
-    remark = _left_out(case, limit) + _incomplete(case, limit) + _refusals(case, limit)
-    if measured is None:
-        return (
-            None,
-            False,
-            f"{limit.left} was not measured{_name_note(case, limit)}{remark}{_who_measures(case, limit)}",
-        )
+    measured, remark = None, ""
+    if samples := _samples(case, limit):
+        measured = _measure(case, limit, *samples)
+        remark = _left_out(limit, *samples) + _incomplete(case, limit, *samples) + _refusals(limit, *samples)
+    if samples is None or measured is None:
+        remark += _who_measures(case, limit)
+        return None, False, f"{limit.left} was not measured{_name_note(case, limit)}{remark}"
     holds = limit.holds(measured)
-    return measured, holds, limit.show(measured, case.latency) + remark + (_cut_short(case, limit) if holds else "")
+    return measured, holds, limit.show(measured, case.latency) + remark + (_cut_short(limit, *samples) if holds else "")
 
 
 def _name_note(case: "Case", limit: Limit) -> str:
     return name_note(case.latency, limit.operation) if case.latency and limit.metric != MEMORY else ""
 
 
-def _cut_short(case: "Case", limit: Limit) -> str:
+def _cut_short(limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """Say that a time may be too low, if enough requests failed to affect it. The records lack the cause."""
-    if not limit.is_upper or limit.metric in (*NOT_TIMES, "min") or (samples := _samples(case, limit)) is None:
-        return ""
-    store, stretches = samples
-    if find_metric(store, limit.operation):
+    if not limit.is_upper or limit.metric in (*NOT_TIMES, "min") or find_metric(store, limit.operation):
         return ""
     name = find_operation(store.operations(), limit.operation) if limit.operation else None
     rows = [store.outcomes(name, start, end) for start, end in stretches]
@@ -209,31 +205,30 @@ def _who_measures(case: "Case", limit: Limit) -> str:
     return " (Locust's own clients do not record it; use swarmproof's FastHttpUser)"
 
 
-def _incomplete(case: "Case", limit: Limit) -> str:
+def _incomplete(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """Say how many blocks of a group failed, and whether unfinished ones have missed the limit."""
     info = find_metric(case.latency, limit.operation) if case.latency and limit.metric not in RATIOS else None
-    if info is None or (samples := _samples(case, limit)) is None:
+    if info is None:
         return ""
-    values = samples[0].metrics.values(info.name, samples[1])
+    values = store.metrics.values(info.name, stretches)
     is_late = limit.is_upper and limit.metric not in NOT_TIMES and values.incomplete.maximum > limit.value
     if not values.failed and not (values.unfinished and (is_late or not values.complete.count)):
         return ""
     return f" ({values.complete.count} blocks completed, {values.failed} failed, {values.unfinished} unfinished)"
 
 
-def _refusals(case: "Case", limit: Limit) -> str:
+def _refusals(limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """Say that `fail_ratio` includes connection attempts, if it does."""
-    if limit.metric != "fail_ratio" or limit.operation or (samples := _samples(case, limit)) is None:
+    if limit.metric != "fail_ratio" or limit.operation:
         return ""
-    count = refusals_in(samples[0].final_refusals(), samples[1])
+    count = refusals_in(store.final_refusals(), stretches)
     return f" (including {plural(count, 'failed connection attempt')} after which none succeeded)" if count else ""
 
 
-def _left_out(case: "Case", limit: Limit) -> str:
+def _left_out(limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> str:
     """Say how many successes a time or a ratio leaves out because they have no response time."""
-    if limit.metric in ("rate", "count") or (samples := _samples(case, limit)) is None:
+    if limit.metric in ("rate", "count"):
         return ""
-    store, stretches = samples
     name = limit.operation and find_operation(store.operations(), limit.operation)
     if limit.operation and (not name or find_metric(store, limit.operation)):
         return ""
@@ -273,10 +268,7 @@ def _why_recovery_is_unknown(case: "Case", limit: Limit, *, holds: bool) -> str:
     return doubt.text if doubt and limit.sign in ("<", "<=") and not limit.holds(doubt.seconds) else ""
 
 
-def _measure(case: "Case", limit: Limit) -> float | None:
-    if (samples := _samples(case, limit)) is None:
-        return None
-    store, stretches = samples
+def _measure(case: "Case", limit: Limit, store: LatencyStore, stretches: Sequence[Stretch]) -> float | None:
     if (
         is_last_word(store, limit.operation)
         and case.latency

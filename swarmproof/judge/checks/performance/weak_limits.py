@@ -55,8 +55,7 @@ def why_weak(limit: Limit, whole: LatencyStore, store: LatencyStore, stretches: 
 
 def allows_any_share(limit: Limit) -> bool:
     """Whether a limit on a ratio passes although nearly all requests fail."""
-    is_upper = limit.sign in ("<", "<=")
-    return limit.metric in RATIOS and (limit.value >= 1 if is_upper else limit.holds(0))
+    return limit.metric in RATIOS and (limit.value >= 1 if limit.is_upper else limit.holds(0))
 
 
 def _why_weak_time(limit: Limit, whole: LatencyStore) -> str:

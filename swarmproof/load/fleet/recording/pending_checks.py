@@ -17,6 +17,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from traceback import walk_stack
 from types import CodeType, FrameType, FunctionType
 from typing import Any, Final, NamedTuple
 from weakref import WeakValueDictionary
@@ -88,12 +89,9 @@ def _running() -> list[Any]:
     return [one for ref in _greenlets.valuerefs() if (one := ref()) and one is not gevent.getcurrent()]
 
 
-def _frames(greenlet: Any) -> Iterator[FrameType]:
+def _frames(greenlet: Any) -> list[FrameType]:
     """From the innermost outwards."""
-    frame = greenlet.gr_frame
-    while frame is not None:
-        yield frame
-        frame = frame.f_back
+    return [frame for frame, _ in walk_stack(greenlet.gr_frame)] if greenlet.gr_frame else []
 
 
 def _is_in_our_client(greenlet: Any) -> bool:
@@ -105,7 +103,7 @@ def _is_in_our_client(greenlet: Any) -> bool:
 
 def _pending_in(greenlet: Any) -> CodeType | None:
     """Return the function in which this greenlet has yet to reach an `assert`."""
-    frames = list(_frames(greenlet))[::-1]
+    frames = _frames(greenlet)[::-1]
     own = [frame for frame in frames if is_users_file(frame.f_code.co_filename)]
     for frame in own:
         scope = _Scope(frame.f_code, {**frame.f_globals, **frame.f_locals}, frame.f_locals.get("self"))
