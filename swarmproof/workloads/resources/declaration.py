@@ -27,3 +27,5 @@ class Declaration:
     #: Requests, such as "POST /notes/{id}/archive", and members of edits.
     removed_by: tuple[str, ...] = ()
     harmless: tuple[str, ...] = ()
+    #: Whether `default_removals` applies.
+    has_default_removals: bool = True

@@ -22,6 +22,7 @@ from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
+from swarmproof.workloads.resources import default_removals
 from swarmproof.workloads.resources.api import Api
 from swarmproof.workloads.resources.clients import Call
 from swarmproof.workloads.resources.declaration import Declaration
@@ -120,6 +121,8 @@ class Observer:
         item = self._matcher.item(path)
         shape = f"{self._routes.item.rstrip('/')}/{_shape(item[1])}" if item and item[1] else _shape(path)
         is_declared = matches(self._declared.removed_by, f"{method} {path}")
+        if item and item[1] and self._declared.has_default_removals:
+            is_declared = default_removals.is_removing_action(item[1])
         return {"request": f"{method} {shape}", "removes": is_declared or (method == "DELETE" and what != notes.BELOW)}
 
     def _target(self, method: str, path: str) -> tuple[str, str] | None:
@@ -289,11 +292,15 @@ class Observer:
 
     def _other_members(self, method: str, key: str, body: Any) -> Iterator[tuple[str, tuple[str, str]]]:
         """Any unchecked member may hide the object. Yield each, with its form in a declaration and its trait."""
+        declared = self._declared
         for name, value in leaves(body):
             forms = {name, with_value := f"{name}={value}"}
-            if forms.intersection(self._declared.removed_by):
-                self._skip(key, notes.HIDDEN, f"a {method} sent {name}, which may hide an object")
-            elif forms.isdisjoint(self._declared.harmless) and not f"{name}.".startswith(self._field_prefixes):
+            is_open = forms.isdisjoint(declared.harmless) and not f"{name}.".startswith(self._field_prefixes)
+            if forms.intersection(declared.removed_by) or (
+                is_open and declared.has_default_removals and default_removals.is_hiding_member(name, value)
+            ):
+                self._skip(key, notes.HIDDEN, f"a {method} sent {redact(name)}, which may hide an object")
+            elif is_open:
                 cause = with_value if value is None or isinstance(value, bool) else name
                 yield name, (cause, trait_of(name, value))
 

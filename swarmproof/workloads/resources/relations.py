@@ -14,6 +14,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
+from swarmproof.workloads.resources import default_removals
 from swarmproof.workloads.resources.clients import Call
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import is_token, leaves, trait_of
@@ -266,6 +267,8 @@ def _basis(declared: Declaration, root: _Root, chain: Chain, request: str) -> st
         return notes.DECLARED
     if matches(declared.removed_by, request):
         return notes.EXPECTED
+    if declared.has_default_removals and not root.below and default_removals.removes_referrers(request, chain[0][1]):
+        return notes.EXPECTED if root.below is None else notes.NAMED
     if root.below is None or root.below[:1] not in ([], [chain[0][0]]):
         return notes.POSSIBLE
     return notes.LIKELY if root.parent.ids[0].isdecimal() and not root.below else notes.NAMED

@@ -37,7 +37,7 @@ class Resource:
 
     `parent` maps each member that names a parent, whose deletion removes the object, to its path or `Resource`.
     `removed_by` lists further requests and members of edits that remove objects, such as "POST /notes/{id}/archive" or
-    "archived=True", and `harmless` those that do not.
+    "archived=True", and `harmless` those that do not. By default, English names such as these two are recognized.
 
     Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
@@ -60,7 +60,7 @@ class Resource:
         races: bool = True,
         name: str | None = None,
         parent: "Mapping[str, str | Resource] | None" = None,
-        removed_by: Sequence[str] = (),
+        removed_by: Sequence[str] | None = None,
         harmless: Sequence[str] = (),
     ) -> None:
         self.path = path
@@ -72,8 +72,9 @@ class Resource:
             check_function("scope", scope, "client")
             check_function("login", login, "client")
             body = _with_scope(example)
-            effects = _parents(parent), _causes("removed_by", removed_by), _causes("harmless", harmless)
-            if both := set(removed_by) & set(harmless):
+            removals = () if removed_by is None else _causes("removed_by", removed_by)
+            effects = _parents(parent), removals, _causes("harmless", harmless), removed_by is None
+            if both := set(removals) & set(harmless):
                 raise ValueError(f"{min(both)!r} is in both removed_by= and harmless=")
             ledger = _ResourceLedger(
                 sys._getframe(1).f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused

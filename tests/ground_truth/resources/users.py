@@ -22,6 +22,8 @@ def declare(name, case):
     base = f"/{name}/{{parent}}/items" if "nested" in name else f"/{name}"
     create = f"PUT {base}/{{id}}" if "chosen" in name else f"POST {base}"
     options = {"fields": ["title", "body"], "races": bool(case.races), "name": name} | case.options
+    if rename.seed is not None:
+        options.setdefault("removed_by", [])
     for argument in options.keys() & {"fields", "list", "parent", "removed_by", "harmless"}:
         options[argument] = json.loads(rename(json.dumps(options[argument])))
     if example := options.get("example"):
