@@ -119,6 +119,18 @@ def find_outages(name: str, line: Availability, windows: Sequence[Window]) -> di
     return {index: _examine(line, window, incidents) for index, window in examined.items()}
 
 
+def troubled_until_s(line: Availability, window: Window) -> float:
+    """Return until when a fault may have harmed a name that first succeeded after it began; 0 if nothing suggests that.
+
+    What is usual for such a name is unknown, so this raises only the upper bound of the recovery time.
+    """
+    if window.is_slowed or not line.successes.firsts or line.failures_in(0, window.begin_s):
+        return 0.0
+    during = window.begin_s, min(window.healed_s, window.next_s)
+    released = (wait.ended_s for wait in line.waits_in(*during) if abs(wait.ended_s - window.healed_s) < IN_FLIGHT_S)
+    return max([0.0, *released, *(failures.last_s for failures in line.failures_in(*during))])
+
+
 def _troubles(line: Availability, window: Window) -> Iterator[Period]:
     if line.failures:
         yield from failures_within(line, failing_after_fault(line, window.first, window.stop))
@@ -137,11 +149,12 @@ def waits_after_fault(line: Availability, window: Window) -> Iterator[Wait]:
             int(window.begin_s) + 1, int(min(window.healed_s, window.stop))
         )
     worked_s = line.successes.after(window.injected_s + IN_FLIGHT_S)
+    first_until_s = max(window.begin_s + HANGS_S, min(max(worked_s, window.injected_s + HANGS_S), window.healed_s))
     for wait in line.waits_in(0, window.next_s):
         is_delayed = wait.ending == Ending.SUCCEEDED and wait.last_s - wait.first_s < delay_s
         if wait.last_s < window.begin_s - line.blur_s or is_delayed:
             continue
-        is_first = wait.sent_s <= max(window.injected_s + HANGS_S, min(worked_s, window.healed_s))
+        is_first = wait.sent_s <= first_until_s
         is_soon = wait.sent_s <= window.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf
         is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= window.bound_s
         if is_first or (is_hang(line, wait) and (is_soon or is_endless) and wait.first_s < line.end_s - HANGS_S):

@@ -22,6 +22,7 @@ from swarmproof.judge.outages.detection import (
     State,
     Window,
     find_outages,
+    troubled_until_s,
 )
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.incidents import (
@@ -71,6 +72,8 @@ class Impact:
     restarts_s: tuple[float, ...] = ()
     #: When requests succeeded again after that blackout.
     resumed_s: float = 0.0
+    #: Until when requests failed or were held whose names had not succeeded before the fault.
+    new_names_s: float = 0.0
 
     def script_cause(self, latency: LatencyStore, name: str, bound_s: float) -> ScriptCause | None:
         """Return how the script may have prolonged an outage of this name; None if it cannot have."""
@@ -125,7 +128,7 @@ class Impact:
         if self.fault.kind in IN_TURN:
             return self.outage_s
         ends_s = (max(outage.end_s, outage.held_until_s) for outage in self.outages.values())
-        return round(max(self.begin_s, self.resumed_s, *ends_s) - self.begin_s, 4)
+        return round(max(self.begin_s, self.resumed_s, self.new_names_s, *ends_s) - self.begin_s, 4)
 
     @property
     def outage_at_least_s(self) -> float:
@@ -184,8 +187,13 @@ def impacts_of(
 
     names, subjects = request_names(latency), subjects_of(latency)
     for name in tracked("analysing outages", names):
-        for index, outage in find_outages(name, timeline(subjects.get(name, [name])), windows).items():
-            impacts[index].outages[name] = outage
+        line = timeline(subjects.get(name, [name]))
+        outages = find_outages(name, line, windows)
+        for index, impact in enumerate(impacts):
+            if index in outages:
+                impact.outages[name] = outages[index]
+            else:
+                impact.new_names_s = max(impact.new_names_s, troubled_until_s(line, windows[index]))
     # A page that has only failed, even before the faults, shows nothing about them.
     together = [
         name

@@ -168,7 +168,4 @@ def known_gaps(case: Case) -> set[str]:
     if not case.is_planned and case.trouble in (Trouble.HALF_FAIL, Trouble.REPLICA_HANGS):
         # Without a fault, the time in which other requests still succeeded can be left out.
         return {"the outage is precise", "no limit below the harm passes"}
-    if case.pace is Pace.VERY_SPARSE and case.trouble in (Trouble.HALF_FAIL, Trouble.REPLICA_HANGS):
-        # A name that is first requested during a fault is not examined for it.
-        return {"no limit below the harm passes"}
     return set()

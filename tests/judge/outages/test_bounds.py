@@ -83,3 +83,12 @@ def test_the_scripts_queue_hides_no_http_request(name: str, is_queue: bool, bloc
     worker.waits_of_script.update(["shop.py:9"] * is_queue)
     run.add(worker.take())
     assert run.longest_blocked_s == blocked_s
+
+
+@pytest.mark.parametrize(("answered_s", "limit_s", "expected"), [(10, 3, None), (10, 8, True), (6.01, 3, True)])
+def test_a_name_that_is_first_requested_during_a_fault(
+    answered_s: float, limit_s: float, expected: bool | None
+) -> None:
+    world = World(0, 14).kill(3, 10).users("GET /", 10, lambda: 0.1)
+    world.recorder.record("GET /rare", world.ns(6), world.ns(6), world.ns(answered_s))
+    assert holds(world, limit_s) is expected
