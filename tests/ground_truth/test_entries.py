@@ -14,7 +14,7 @@ from tests.ground_truth import cases, entries, store, truth
 from tests.ground_truth.clusters.live import CASES as CLUSTER_CASES
 from tests.ground_truth.simulation import Simulation
 
-INDEPENDENT = ("store", "server", "truth", "entries", "expected")
+INDEPENDENT = ("store", "server", "truth", "entries", "expected", "renaming")
 INDEPENDENT += ("ledgers.cases", "ledgers.application", "ledgers.truth", "clusters.node")
 
 

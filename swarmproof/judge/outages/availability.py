@@ -150,9 +150,9 @@ class Availability(Timeline):
         self.in_flight_s = max(GAP_S, self.usual_s)
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
         others = [burst for burst in others if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)]
+        self.successes = Successes(successes)
         self.failures = sorted(self._failures(burst, stalled_s) for burst in others if burst.ending != Ending.SUCCEEDED)
         stalled = [burst for burst in others if _took_s(burst) > stalled_s]
-        self.successes = Successes(successes)
         if flowing := list(self._flowing(stalled)):
             self.successes = Successes(successes + flowing)
         self.waits = sorted({wait for burst in stalled for wait in self._waits(burst) if wait.took_s > stalled_s})
@@ -229,7 +229,10 @@ class Availability(Timeline):
     def _failures(self, burst: Burst, stalled_s: float) -> Failures:
         if _took_s(burst) <= stalled_s:
             return Failures(burst.first_ended_s, burst.last_ended_s, burst.requests, burst.last_sent_s)
-        first_s = min(max(burst.first_sent_s + self.usual_s, self.usual_until), burst.first_ended_s)
+        # A later date keeps it out of the usual seconds, but must not put it behind all the successes that overtook it.
+        is_overtaken = burst.last_sent_s + self.in_flight_s < self.successes.before(math.inf) < self.usual_until
+        earliest_s = 0 if is_overtaken and not self.blur_s else self.usual_until
+        first_s = min(max(burst.first_sent_s + self.usual_s, earliest_s), burst.first_ended_s)
         return Failures(
             first_s,
             max(first_s, burst.last_sent_s + 2 * self.blur_s),

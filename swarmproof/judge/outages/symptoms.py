@@ -134,7 +134,8 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
     for wait in sorted(line.waits, key=lambda wait: wait.took_s):
         resumed_s = line.successes.after(wait.last_s)
         # A name's last request may time out like any other: that is one failure.
-        is_last = resumed_s == math.inf and wait.last_s < line.end_s and not is_waiting
+        is_single = wait.requests == len(line.failures_in(wait.first_s - HANGS_S, math.inf)) == 1
+        is_last = resumed_s == math.inf and wait.last_s < line.end_s + HANGS_S * is_single and not is_waiting
         if is_hang(line, wait) and (wait.took_s >= patience_s or not is_last):
             hangs[resumed_s] = wait
     is_last_proven: bool | None = None
