@@ -23,6 +23,7 @@ from swarmproof.load.locust_adapter.frames import is_starting_or_stopping_user
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.records.run.run_info import LoadEffects
+from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 
@@ -93,7 +94,8 @@ class LoadWatch:
             place = diversion(call.path, call.location) if call.answer is Answer.REDIRECT else ""
             is_doubtful = bool(place) or call.answer not in (Answer.REPLY, Answer.REDIRECT)
             report = [redact(name), key[1], call.code == 201, is_doubtful, redact(place)]
-            with contextlib.suppress(RPCError):
+            # Without workers the message is handled at once, and its greenlet must not join the script's open block.
+            with contextlib.suppress(RPCError), unobserved():
                 self._environment.runner.send_message(_MESSAGE, report)
 
     def _on_first_write(self, msg: Any, **_: Any) -> None:
