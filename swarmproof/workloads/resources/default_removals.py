@@ -25,9 +25,9 @@ def is_removing_action(action: str) -> bool:
 
 def removes_referrers(request: str, member: str) -> bool:
     """As POST /folders/7/purge or DELETE /folders/7 does to the objects with that `folder_id`."""
-    path, _, last = request.lower().rstrip("/").rpartition("/")
+    *steps, last = request.partition(" ")[2].lower().rstrip("/").split("/")
     noun = re.sub(r"(?<=..)(?:ies|es|[esy])?(?:[_.]?(?:id|uuid))?$", "", member.lower()).rpartition(".")[2]
-    is_named = member.startswith("/") or "parent" in noun or noun in path.partition(" ")[2]
+    is_named = member.startswith("/") or "parent" in noun or noun in "/".join(steps[-2:])
     return is_named and (last in _EMPTYING or (request.startswith("DELETE ") and last.isdecimal()))
 
 
