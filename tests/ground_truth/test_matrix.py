@@ -22,7 +22,7 @@ from tests.ground_truth.expected import (
 )
 from tests.ground_truth.simulation import HEAL_NS, RECOVERY_WITHIN_S, S, Simulation, write_run
 
-SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.truth) for seed in (1, 2))]
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in (1, 2))]
 COUNTING = [name for name, entry in WORKLOADS.items() if NO_LOST_WRITES in entry.decides]
 
 simulated = cache(Simulation)

@@ -23,7 +23,7 @@ BEHAVIOURS = [pytest.param(one, marks=() if one == store.LOSES else pytest.mark.
 pytestmark = [
     pytest.mark.parametrize("behaviour", BEHAVIOURS),
     pytest.mark.parametrize("workload", WORKLOADS),
-    pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.truth) for seed in (1, 2))]),
+    pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in (1, 2))]),
 ]
 
 

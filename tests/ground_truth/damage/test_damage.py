@@ -24,7 +24,7 @@ from tests.ground_truth.entries import WORKLOADS
 PAIRS = list(zip(cycle(runs.SIMULATED), runs.KINDS))
 SIMULATED = [
     *(pytest.param(*pair, 0) for pair in PAIRS),
-    *(pytest.param(*pair, seed, marks=pytest.mark.truth) for pair in PAIRS for seed in (1, 2)),
+    *(pytest.param(*pair, seed, marks=pytest.mark.extended) for pair in PAIRS for seed in (1, 2)),
     *(pytest.param(*one, marks=pytest.mark.extended) for one in product(runs.SIMULATED, runs.KINDS, (3, 4))),
 ]
 REAL = [
