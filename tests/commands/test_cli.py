@@ -102,13 +102,13 @@ def test_a_usage_error_is_typers_own_and_looks_like_one(arguments: list[str], tm
     assert done.stderr.startswith("Usage: ")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_an_option_of_the_scenario_is_accepted(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "--engine", "--dry-run", directory=tmp_path)
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_directory_without_permission_is_a_sentence(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     done = swarmproof("up", "envelope", "--out", "file/runs", directory=tmp_path)

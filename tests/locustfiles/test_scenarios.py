@@ -114,7 +114,7 @@ def test_a_host_that_cannot_work_ends_the_run_with_one_sentence(
     assert "Traceback" not in result.log
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_an_option_out_of_range_is_refused_with_its_range(tmp_path: Path) -> None:
     result = run_locust("envelope", tmp_path, "--depth", "0")
     assert result.exit_code == 2

@@ -118,7 +118,7 @@ def test_a_run_is_refused(tmp_path, name, edit, words, detail):
     assert detail in done.stdout.partition(naming(name))[2], done.stdout
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_an_option_that_exists_already_is_refused_for_its_own_system_only(tmp_path):
     edit = ("schemes=(", 'options=(StoreOption("depth", 1, ""),), schemes=(')
     env = os.environ | register(save(tmp_path, edit, ("Store, System", "Store, StoreOption, System")))

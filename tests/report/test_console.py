@@ -101,7 +101,7 @@ def test_a_log_in_another_encoding_gets_what_it_can_hold(broken_replies: RunDire
     assert b"reply on the wrong connection: 1 ? in envelope echo" in raw.getvalue()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_half_finished_run_is_reported_with_a_note(half_there: list[RunDirectory]) -> None:
     for run in half_there:
         text = render_report(run)

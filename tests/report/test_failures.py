@@ -56,7 +56,7 @@ def test_the_page_has_them_escaped(failing: RunDirectory) -> None:
     assert "<script>alert" not in page
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_run_without_failures_has_no_such_part(valid: RunDirectory) -> None:
     assert 'id="failures"' not in render_html(read_contents(valid))
     assert "\nfailed" not in render_report(valid)

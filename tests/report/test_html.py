@@ -139,7 +139,7 @@ def test_markup_in_a_counterexample_or_a_fault_stays_text(invalid: RunDirectory)
     assert (drawn.tags, drawn.text) == (["g", "text"], markup * 2)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_half_finished_run_gets_a_page_that_says_so(half_there: list[RunDirectory]) -> None:
     for run in half_there:
         page = _Page(render_html(read_contents(run)))
@@ -235,7 +235,7 @@ def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect:
     assert "healed" not in _Page(render_html(read_contents(without_effect))).text.split("target:")[1][:80]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_health_of_targets_and_generator_is_told(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     load = run.read_json("run.json").get("load", {})
@@ -258,7 +258,7 @@ def test_the_health_of_targets_and_generator_is_told(tmp_path: Path) -> None:
     assert "it is at its limit" in text
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_breakers_changes_are_a_table_and_its_refusals_apart(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     assert "Circuit breakers" not in render_html(read_contents(run))

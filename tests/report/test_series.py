@@ -67,7 +67,7 @@ def test_a_second_that_the_load_filled_in_part_is_no_lull(tmp_path: Path) -> Non
     assert ok[4:] == [0, 1]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_leaders_as_recorded_win_over_what_faults_tell(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     start_ns = read_contents(run).start_ns

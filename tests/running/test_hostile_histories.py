@@ -66,7 +66,7 @@ def test_a_bad_line_is_told_with_its_place(tmp_path: Path, second: str, why: str
     assert "Traceback" not in said
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_line_of_a_gigabyte_is_refused_in_flat_memory(tmp_path: Path) -> None:
     path = tmp_path / "history.jsonl"
     path.write_text(json.dumps(PUT) + "\n")

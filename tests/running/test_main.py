@@ -55,7 +55,7 @@ def heavy_imports(*arguments: str) -> set[str]:
     return HEAVY.intersection(done.stderr.split())
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("arguments", ["--help", "run --help", "capacity -h", "--version"])
 def test_help_and_version_import_no_heavy_library(arguments: str) -> None:
     assert heavy_imports(*arguments.split()) == set()

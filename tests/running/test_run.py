@@ -210,7 +210,7 @@ def test_a_locustfile_that_cannot_be_imported_is_one_sentence(tmp_path: Path) ->
     assert done.stderr.count("\n") == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("load", "sentence"),
     [

@@ -152,7 +152,7 @@ def test_a_target_that_crashes_is_reported_at_once_and_the_others_stay(up: Up, t
     assert_all_gone(command, tmp_path)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_port_in_use_is_one_sentence_and_nothing_stays(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]

@@ -195,7 +195,7 @@ def test_dripping_bytes_does_not_keep_a_place() -> None:
         wait_until(closed, "the server closing on one who drips")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_busy_connection_outlives_the_idle_timeout() -> None:
     with ServerProcess("envelope", "--idle-timeout", "1.5") as server:
         busy = EnvelopeClient(server.address)

@@ -126,7 +126,7 @@ def good_client(address: Address, number: int) -> int:
     return failures
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_good_clients_see_no_failure_beside_hostile_ones() -> None:
     limits = ["--max-clients", "1000", "--idle-timeout", "2", "--write-timeout", "1.5"]
     with ServerProcess("envelope", *limits) as server:
@@ -183,7 +183,7 @@ def test_flood_of_malformed_clients_is_counted_in_full_but_logged_within_a_budge
         assert len(server.log()) < 200_000
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_replies_that_nobody_reads_are_bounded_and_others_hear_busy() -> None:
     """Only so many bytes of replies may wait; a request beyond that is told `server busy`, not queued."""
     held_limit = 600_000
@@ -233,7 +233,7 @@ def test_flood_of_connections_is_turned_away_and_the_served_ones_notice_nothing(
         wait_until(lambda: psutil.Process(server.pid).num_fds() < 30, "every connection gone")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_memory_does_not_grow_with_finished_connections() -> None:
     with ServerProcess("envelope") as server:
 

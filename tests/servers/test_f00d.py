@@ -326,7 +326,7 @@ def test_devices_beyond_the_bound_share_one_label() -> None:
         assert 'device_id="C"' not in text
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_half_a_packet_then_silence_is_closed_by_the_idle_timeout() -> None:
     with ServerProcess("f00d", "--idle-timeout", "1.5", "--metrics-port", "0") as device:
         with RawClient(device.address) as client:

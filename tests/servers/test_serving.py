@@ -95,7 +95,7 @@ def test_server_on_ipv6_names_its_address_in_brackets() -> None:
             assert client.echo(1, b"hello").payload == b"hello"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_can_be_started_again_on_its_port_at_once() -> None:
     with ServerProcess("envelope") as first:
         port = first.port
@@ -106,7 +106,7 @@ def test_server_can_be_started_again_on_its_port_at_once() -> None:
         assert client.echo(2, b"y").payload == b"y"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_answers_what_it_received_before_it_ends() -> None:
     with ServerProcess("envelope", "--service-ms", "300") as server, EnvelopeClient(server.address) as client:
         client.send_envelope(7, b"under way")

@@ -66,7 +66,7 @@ def run(folder: Path, network: str = "", users: str = LOCUSTFILE, **keys: Any) -
     return subprocess.run(RUN, cwd=folder, capture_output=True, text=True, timeout=180, check=False)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("leader", [r"log:{name} leads term (\d+)", "log:leads", "cat leader | grep -qx $ME"])
 def test_the_leader_is_the_holder_of_the_lock(tmp_path: Path, leader: str) -> None:
     with supervisor(tmp_path, db={**CLUSTER, "leader": leader, "env": {"ME": "{name}"}}) as running:
@@ -89,7 +89,7 @@ def test_the_leader_is_the_holder_of_the_lock(tmp_path: Path, leader: str) -> No
         assert terms == ([10, 20] if "term" in leader else [1, 2])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_placeholders_and_references(tmp_path: Path) -> None:
     (tmp_path / "conf").write_text(
         '{"own": {port2}, "others": [{others:{"{name}": {port2}}}], "as is": "{{nodes}} ${n}"}'

@@ -64,7 +64,7 @@ def test_a_port_in_use_is_one_sentence_and_nothing_runs(around: Surroundings) ->
     assert target.members[0].process.state is State.NOT_STARTED
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_free_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) -> None:
     target = ServerTarget("envelope", around)
     first = target.members[0].port
@@ -141,7 +141,7 @@ def page_server(around: Surroundings, page: str, **options: Any) -> CommandTarge
     return CommandTarget(command, around, name="mine", ready=ready, cwd=around.nodes_dir, **options)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None:
     target = page_server(around, "/")
     target.start()

@@ -54,7 +54,7 @@ def test_a_silent_and_a_closing_device_are_retransmitted_to_for_their_reasons() 
     assert result["samples"]["tcp_comm_packet_recv_total|timeout"] == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_device_that_is_not_there_fails_after_all_attempts() -> None:
     with Device() as device:
         port = device.port
@@ -64,7 +64,7 @@ def test_a_device_that_is_not_there_fails_after_all_attempts() -> None:
     assert result["samples"]["tcp_comm_packet_retransmit_total|connection_failed"] == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_an_unreadable_acknowledgement_is_a_decode_error_and_no_second_attempt() -> None:
     with Device((NAK,), every=1, quota=1) as device:
         result = probe(device.port, toggles=1, attempts=5)

@@ -70,7 +70,7 @@ def test_a_good_name_is_welcome() -> None:
         check_name(name)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_an_existing_file_is_left_as_it_is_and_nothing_is_written_beside_it(tmp_path: Path) -> None:
     (tmp_path / "plan.toml").write_text("mine")
     done = swarmproof("new", "protocol", "lines", "--directory", ".", directory=tmp_path)

@@ -12,7 +12,7 @@ def written(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     return write_new(request.param, tmp_path_factory.mktemp("elsewhere"))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_it_writes_a_folder_of_small_files(written: Written) -> None:
     assert {path.name for path in written.folder.iterdir()} == written.files
     assert [path.name for path in written.folder.iterdir() if "$" in path.read_text(encoding="utf-8")] == []
@@ -35,7 +35,7 @@ def test_the_tests_that_it_writes_pass(written: Written) -> None:
     assert " passed" in done.stdout
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_files_that_exist_are_left_alone(written: Written) -> None:
     done = run("swarmproof.commands.cli", "new", written.kind, written.folder.name, directory=written.folder.parent)
     assert done.returncode == 3

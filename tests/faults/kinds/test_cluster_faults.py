@@ -262,7 +262,7 @@ def test_kills_in_a_sequence(text: str, laboratory: Laboratory) -> None:
         assert "during the election" in record.observed
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_full_disk_stops_the_node_and_room_brings_it_back(laboratory: Laboratory) -> None:
     record = laboratory.do("disk-full leader for 1s")
     assert_healed(record)
@@ -276,7 +276,7 @@ def test_a_slow_disk_is_seen_in_the_log_of_the_node(laboratory: Laboratory) -> N
     assert "waits 20ms more for each fsync" in record.observed
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_log_whose_end_was_cut_off_is_noticed_or_caught_up(laboratory: Laboratory) -> None:
     record = laboratory.do("log-truncate follower restart 200ms")
     assert_healed(record)
@@ -285,7 +285,7 @@ def test_a_log_whose_end_was_cut_off_is_noticed_or_caught_up(laboratory: Laborat
     assert "started with it and caught up" in record.observed or "which this node acknowledged" in record.observed
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_flipped_bit_is_refused_and_the_node_comes_back_with_its_own_log(laboratory: Laboratory) -> None:
     record = laboratory.do("bit-flip follower restart 200ms")
     assert_healed(record)

@@ -87,7 +87,7 @@ def test_a_command_that_fails_says_why_and_is_undone(strike: Strike, tmp_path: P
     assert (tmp_path / "healed").exists()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_command_that_does_not_end_is_ended_with_all_that_it_started(
     strike: Strike, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -118,7 +118,7 @@ def test_a_slow_disk_lets_the_program_wait(target: CommandTarget, harness: Calla
     assert target.members[0].process.starts == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_end_of_a_log_is_before_its_zeros(target: CommandTarget, harness: Callable[..., Harness]) -> None:
     record = strike(target, harness, "log-truncate", "bytes=3")
     before, after = (int(word) for word in record.observed.split() if word.isdigit())

@@ -117,7 +117,7 @@ def test_an_open_connection_gets_the_selected_answers_and_then_works_again(start
     assert hosts_for_own(Path("own.py"), rig.supervisor.targets, None, {}) == {}
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("wrong", [("ca.pem", "other-ca.pem"), ("localhost", "127.0.0.1")], ids=["ca", "name"])
 def test_a_wrong_certificate_gets_no_request_and_is_reported(
     start: Start, tls_service: Sandbox, wrong: tuple[str, str]
@@ -132,7 +132,7 @@ def test_a_wrong_certificate_gets_no_request_and_is_reported(
     assert (tls_service.logged("path"), len(tls_service.logged("connection"))) == ([], 1)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_no_matching_request_is_no_effect_and_other_protocols_are_named(start: Start, service: Sandbox) -> None:
     rig = start(service.table)
     record = rig.inject("link payments status=503 path=/refunds for 1s")
@@ -145,7 +145,7 @@ def test_no_matching_request_is_no_effect_and_other_protocols_are_named(start: S
     assert "TLS passed" in record.error
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_answers_pass_the_other_toxics_and_a_partition_cuts_the_way(start: Start, service: Sandbox) -> None:
     rig = start(service.table)
     slow = rig.inject("link payments status=503 latency=200ms retry_after=1s for 0.5s")
@@ -161,7 +161,7 @@ def test_answers_pass_the_other_toxics_and_a_partition_cuts_the_way(start: Start
     assert requests.get(rig.url, timeout=10).status_code == 200
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_pipeline_is_answered_in_order_and_a_half_close_ends_it(start: Start, service: Sandbox) -> None:
     rig = start(service.table)
     rig.inject("link payments status=503 path=/bad")

@@ -181,7 +181,7 @@ def test_a_cluster_keeps_what_it_acknowledged_unless_it_does_not_sync(
         cluster.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_disk_is_needed(sleeper: CommandTarget, cluster: RaftTarget, harness: Callable[..., Harness]) -> None:
     without: list[tuple[Target, str, str]] = [
         (sleeper, "sleeper", "power sleeper: .*`data`"),
@@ -213,7 +213,7 @@ def test_all_of_the_data_has_to_be_on_the_disk(around: Surroundings, tmp_path: P
     target.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_without_a_compiler_nothing_starts_and_the_package_is_named(tmp_path: Path) -> None:
     require_disks()
     for program in ("pkg-config", "fusermount3"):

@@ -86,7 +86,7 @@ def test_a_rolling_restart_drains_each_instance_and_waits_until_it_is_ready(star
     assert (record.took_effect, record.error, record.effect_ns) == (True, "", record.requested_ns)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_rolling_restart_stops_at_an_instance_that_does_not_come_back(start: Start, tmp_path: Path) -> None:
     supervisor = start(prefork(tmp_path))
     (tmp_path / "broken-app1").touch()
@@ -94,7 +94,7 @@ def test_a_rolling_restart_stops_at_an_instance_that_does_not_come_back(start: S
     assert events(tmp_path) == restart_of("app1")[:-1]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_rolling_restart_that_is_cut_short_is_incomplete(start: Start, tmp_path: Path) -> None:
     supervisor = start(prefork(tmp_path))
     record = supervisor.engine.inject_spec(parse_fault("rolling-restart app interval=5min @0s"))
@@ -103,7 +103,7 @@ def test_a_rolling_restart_that_is_cut_short_is_incomplete(start: Start, tmp_pat
     assert events(tmp_path) == restart_of("app1")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_only_a_stop_signal_is_followed_by_a_kill(start: Start, tmp_path: Path) -> None:
     supervisor = start(prefork(tmp_path, "stubborn"))
     assert completed(supervisor, "rolling-restart app signal=HUP exit_within=0.1s").error == ""
@@ -122,7 +122,7 @@ def test_a_rolling_restart_of_a_cluster_takes_the_leader_last(start: Start) -> N
     assert record.chosen.endswith(record.before["leader"])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_signals_reach_only_the_main_process(start: Start, tmp_path: Path) -> None:
     supervisor = start(prefork(tmp_path))
     assert not completed(supervisor, "signal app1 signal=USR2").took_effect
@@ -143,7 +143,7 @@ def test_term_signals_the_whole_group_by_default(start: Start, tmp_path: Path) -
         time.sleep(0.01)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("option", "restarts"), [("plain", 0), ("careless", 1), ("fragile", 1)])
 def test_a_killed_child_is_replaced_by_its_parent_or_by_a_restart(
     start: Start, tmp_path: Path, option: str, restarts: int
@@ -178,7 +178,7 @@ def ping(supervisor: Supervisor, name: str, timeout_s: float) -> bool:
             return False
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("text", "affected"),
     [

@@ -45,7 +45,7 @@ def test_a_signal_to_a_wrapper_has_no_effect(kind: type[Kill], tmp_path: Path) -
         assert not supervisor.engine.inject(kind.name, "web").took_effect
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_signal_reaches_a_server_below_a_shell(tmp_path: Path) -> None:
     with supervisor_of(tmp_path, shlex.join(["sh", "-c", f"{SERVER}; true"])) as supervisor:
         supervisor.start()
@@ -57,7 +57,7 @@ def test_a_signal_reaches_a_server_below_a_shell(tmp_path: Path) -> None:
         assert record.figures["exit_s"] > 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_target_that_a_command_kills_is_started_again(tmp_path: Path) -> None:
     with supervisor_of(tmp_path, SERVER) as supervisor:
         supervisor.start()

@@ -192,7 +192,7 @@ def test_the_leader_is_not_killed_while_the_last_victim_is_away(cluster: RaftTar
     seen.engine.end_load()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_without_a_leader_there_is_nobody_to_kill(cluster: RaftTarget, harness: MakeHarness) -> None:
     seen = harness(cluster)
     for member in cluster.members[:2]:

@@ -70,7 +70,7 @@ def test_the_console_explains_a_delayed_kill(cluster: RaftTarget, run: RunDirect
     assert delay in harness.lines[0]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_leader_that_does_not_tell_how_far_it_is_is_not_waited_for(
     cluster: RaftTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -37,7 +37,7 @@ def test_faults_and_verdict_are_told_when_there_are_any(valid: RunDirectory) -> 
     assert "#121212" in text
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_names_of_others_stay_text(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     append_fault(run, FaultRecord(9, "kill", "<script>", chosen="<script>", requested_ns=time.monotonic_ns()))

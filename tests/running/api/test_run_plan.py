@@ -120,7 +120,7 @@ def test_an_unknown_scenario_option_is_a_plan_error(tmp_path) -> None:
         run_plan(ECHO, run_time=1, out=tmp_path, options={"depht": 4})
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     plan = ECHO | {"title": "broken start", "target": [{"kind": "envelope", "arguments": ["--no-such-flag"]}]}
     with pytest.raises(RunError) as caught:
@@ -129,7 +129,7 @@ def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     assert "broken start" in capsys.readouterr().out
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("plan", "overrides", "named"),
     [
@@ -178,7 +178,7 @@ def test_the_overrides_are_the_options_of_the_command() -> None:
     )
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_command_reports_a_broken_plugin_in_one_message(tmp_path) -> None:
     package = tmp_path / "broken-1.dist-info"
     package.mkdir()

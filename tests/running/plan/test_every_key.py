@@ -276,7 +276,7 @@ def test_a_key_of_the_evidence_reaches_a_check(key):
     assert any(f'required("{key}"' in file.read_text() for file in PACKAGE.rglob("*.py"))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if kind not in ("compose", "kubernetes")])
 def test_every_key_of_a_target_matters(kind, tmp_path):
     always = {"links"} if kind == "external" else set()

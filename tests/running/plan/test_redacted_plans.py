@@ -125,7 +125,7 @@ def test_a_plans_own_stars_stay_also_in_its_copies(line):
             assert parse_plan(copy, "plan") == plan
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("words", [("run",), ("run", "--repeat", "2"), ("up",), ("explore",)], ids=" ".join)
 def test_no_command_starts_it(tmp_path, words):
     (tmp_path / "plan.toml").write_text(f'{TARGET}command = "touch started"\nenv.DB_PASSWORD = "***"\n{LOAD}')
@@ -140,7 +140,7 @@ def test_run_plan_refuses_it_as_a_dict(tmp_path):
         run_plan(tomllib.loads(f'{LOAD}env.API_TOKEN = "***"'), out=tmp_path)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_store_password_may_come_from_the_environment_and_a_doubtful_value_is_named(tmp_path, monkeypatch):
     load = LOAD.replace("envelope", "store_kv")
     (tmp_path / "plan.toml").write_text(f'{load}host = "redis://app:***@127.0.0.1:1"\nenv.BUILD = "***"')

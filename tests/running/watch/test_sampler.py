@@ -67,7 +67,7 @@ def running(program: str, folder: Path) -> Iterator[ChildProcess]:
         guard.close()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @needs_proc
 def test_cpu_of_children_that_come_and_go_counts_once(tmp_path: Path) -> None:
     with running(BURNS, tmp_path) as node:

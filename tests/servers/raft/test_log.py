@@ -134,7 +134,7 @@ def test_the_story_fills_segments_and_trims_them() -> None:
     assert disk.operations > 60
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_crash_at_any_operation_loses_nothing_acknowledged() -> None:
     total = whole_story()[0].operations
     for crash_at in range(1, total + 1):
@@ -232,7 +232,7 @@ def test_a_log_that_never_synced_would_be_caught() -> None:
     assert lost > 10
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_every_flipped_bit_is_refused_with_file_and_offset() -> None:
     disk, _ = whole_story()
     flips = 0

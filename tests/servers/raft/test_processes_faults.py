@@ -17,7 +17,7 @@ from tests.servers.raft.cluster import Cluster, KvConnection
 from tests.support.processes import Process, ServerProcess, wait_until
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_killed_leader_is_replaced_and_comes_back_with_all_data(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         first = cluster.leader()
@@ -88,7 +88,7 @@ def test_all_nodes_killed_at_once_remember_everything(tmp_path: Path) -> None:
             assert cluster.read(cluster.ids[number % 3], f"k{number}").value == str(number)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_paused_leader_that_wakes_serves_no_stale_read_and_loses_no_accepted_write(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         old = cluster.leader()
@@ -182,7 +182,7 @@ def test_a_node_that_was_away_too_long_gets_a_snapshot_and_keeps_it(tmp_path: Pa
         assert cluster.read(away, "sessions").value == "x"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_full_disk_stops_the_node_and_nothing_acknowledged_is_lost(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         leader = cluster.leader()
@@ -230,7 +230,7 @@ def refusal_of(command: list[str]) -> str:
         process.close()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_data_directory_that_cannot_be_used_is_refused_by_name(tmp_path: Path) -> None:
     cluster = Cluster(3, tmp_path)
     try:

@@ -49,7 +49,7 @@ def test_every_promise_holds_in_seeds_from(first):
     assert operations > SEEDS_PER_TEST
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("name", MUTANTS)
 def test_the_mutant_is_caught_by_name(name):
     mutant = MUTANTS[name]

@@ -203,7 +203,7 @@ def test_slow_handshake_is_closed() -> None:
         wait_until(lambda: server.log().count('reason="handshake timeout"') == 2, "two handshake timeouts")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_quiet_client_that_answers_pings_stays_and_one_that_does_not_is_closed() -> None:
     with ServerProcess("websocket_echo", "--ping-interval", "0.2", "--ping-timeout", "1.5") as server:
         with client(server, ping_interval=None) as alive, RawWebSocket(server.address) as dead:
@@ -229,7 +229,7 @@ def test_sigterm_closes_with_1001_and_waits_for_the_answer() -> None:
         assert server.wait() == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_sigterm_does_not_wait_for_ever_for_a_client_that_ignores_it() -> None:
     with ServerProcess("websocket_echo") as server, RawWebSocket(server.address) as rude:
         server.signal(signal.SIGTERM)
@@ -264,7 +264,7 @@ def test_compression_is_off_unless_asked_for_and_works_when_it_is() -> None:
             assert connection.recv(15) == message
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_compression_bomb_is_closed_with_1009_and_takes_little_memory() -> None:
     compressor = zlib.compressobj(9, zlib.DEFLATED, -15)
     bomb = (compressor.compress(b"\0" * 64_000_000) + compressor.flush(zlib.Z_SYNC_FLUSH))[:-4]

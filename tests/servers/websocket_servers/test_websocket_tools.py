@@ -64,7 +64,7 @@ def test_failed_hello_is_named_and_closed(server: ServerProcess, first: object, 
         assert client.close_code() == code
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_silence_instead_of_hello_is_closed_without_a_word(server: ServerProcess) -> None:
     with ToolClient(server.address, None) as client:
         assert client.close_code() == 4002
@@ -119,7 +119,7 @@ def test_slow_tool_tells_its_progress_and_does_not_hold_up_others(server: Server
         assert text_of(client.hear()) == "slept"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_tool_beyond_the_call_timeout_is_ended(server: ServerProcess) -> None:
     with ToolClient(server.address) as client:
         assert code_of(client.result("t1", "slow", ms=60_000, text="timeout")) == "TIMEOUT"
@@ -263,7 +263,7 @@ def test_how_many_replies_are_kept_and_how_long_are_options() -> None:
     assert len(stored) == 10
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_eleventh_connection_of_an_address_is_closed_with_1008(limited: ServerProcess) -> None:
     clients = [ToolClient(limited.address) for _ in range(10)]
     with ToolClient(limited.address, None) as eleventh:

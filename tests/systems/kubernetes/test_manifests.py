@@ -147,7 +147,7 @@ class Namespaces:
         return SimpleNamespace(describe=describe)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("may_list", [True, False])
 def test_a_word_that_ends_in_an_existing_namespace_is_refused(may_list: bool, tmp_path: Path) -> None:
     def check(body: dict, target: str = "") -> None:

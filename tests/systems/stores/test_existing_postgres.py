@@ -158,7 +158,7 @@ def test_the_web_ui_refuses_then_cleans_up_and_a_killed_test_is_cleaned(pair: Pa
     clean(host=pair.url)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_clean_removes_only_runs_that_have_ended(pair: Pair) -> None:
     keeper = Housekeeper.at(pair.url, MARK)
     keeper.register()

@@ -250,7 +250,7 @@ def test_a_node_that_is_rewound_when_all_are_stopped_is_not_started_again(
     assert first.process.starts == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("settings", "sentence"),
     [
@@ -292,7 +292,7 @@ def test_data_is_elsewhere_when_the_servers_user_cannot_enter_the_run_directory(
     assert not data.parent.parent.exists()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_it_starts_with_a_umask_that_closes_everything(make: Make) -> None:
     before = os.umask(0o077)
     try:
@@ -351,7 +351,7 @@ def shared_memory_of(creators: set[int]) -> list[str]:
     return [line for line in lines if int(line.split()[4]) in creators]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_status_shows_a_commit_before_it_is_flushed(make: Make) -> None:
     target = make(1, synchronous_commit="off", wal_writer_delay="10s")
     target.start()

@@ -76,7 +76,7 @@ def test_the_secret_is_private_and_goes_with_the_cluster(around: Surroundings) -
     assert not secret.exists()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_paused_leader_is_replaced_and_does_not_answer(around: Surroundings) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
@@ -93,7 +93,7 @@ def test_a_paused_leader_is_replaced_and_does_not_answer(around: Surroundings) -
     cluster.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_majority_that_is_gone_leaves_no_leader(around: Surroundings) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
@@ -166,7 +166,7 @@ def test_nodes_of_several_clusters_have_names_and_folders_of_their_own(around: S
     assert {one.process.directory for one in raft.members}.isdisjoint(one.process.directory for one in other.members)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_killed_cluster_can_be_stopped(around: Surroundings) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()

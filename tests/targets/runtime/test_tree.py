@@ -200,7 +200,7 @@ def segments() -> list[str]:
     return [line.split()[1] for line in segment_lines()]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_postgresql_server_stands_still_with_all_of_its_processes(around: Surroundings) -> None:
     require_postgres()
     cluster = PostgresTarget(1, around)

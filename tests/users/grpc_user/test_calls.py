@@ -279,7 +279,7 @@ def test_a_deadline_has_one_text_and_an_earlier_status_keeps_its_own(server, sam
     }
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_stream_without_a_head_leaves_values_missing(server, sample, monkeypatch):
     def missing(call):
         monkeypatch.setattr(recorder.evidence, "streams", StreamWaits())

@@ -113,7 +113,7 @@ def test_generated_chunks_agree_with_llhttp(chunks: Any, large: int, last: bytes
     assert bodies == [b"".join(piece for _, piece in chunks), b"next"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("body", [b"2\r\nab\r\n0\r\n\r\n", b"1\r\na\r\n2\r\nbc\r\n0\r\n\r\n"])
 def test_damaged_chunks_agree_with_llhttp_wherever_they_are_split(body: bytes) -> None:
     places = range(len(body))

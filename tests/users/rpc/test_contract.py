@@ -37,7 +37,7 @@ def test_on_connect_precedes_the_requests_of_all_greenlets_on_every_connection(s
     assert (user.session, events.good) == (2, {"connect": 2, "login": 2, "echo": 10})
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("on_connect", "cause"),
     [

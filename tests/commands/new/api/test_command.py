@@ -121,7 +121,7 @@ def test_without_a_terminal_nothing_is_written_unless_yes_is_given(app, tmp_path
     assert (app.writes, list(tmp_path.iterdir())) == ([], [])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("answer", "code"), [(b"y\n", 0), (b"\n", EXIT_HARNESS)], ids=["yes", "no"])
 def test_a_terminal_is_asked(app, tmp_path, answer, code) -> None:
     ours, theirs = pty.openpty()

@@ -72,7 +72,7 @@ def test_everybody_else_has_a_turn_between_two_lines(run: RunDirectory) -> None:
     }
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_nothing_is_made_twice_when_nothing_has_arrived(run: RunDirectory) -> None:
     results = Results()
     results.write(run, 1300 * S, 0.0)

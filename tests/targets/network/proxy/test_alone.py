@@ -36,7 +36,7 @@ def test_it_stands_between_a_client_and_a_server(echo: EchoServer) -> None:
     assert code == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -72,7 +72,7 @@ def test_a_name_is_resolved_once() -> None:
     assert resolve(("::1", 9000), "--upstream") == ("::1", 9000)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_port_in_use_is_a_sentence(echo: EchoServer) -> None:
     address = f"127.0.0.1:{echo.address[1]}"
     done = subprocess.run(

@@ -48,7 +48,7 @@ def test_concurrent_requests_are_each_carried_out_once(server, tmp_path, evidenc
     assert (heard.good, heard.bad, evidence.observed) == ({"store": 60}, {}, {})
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("server", [node, haproxy, nginx])
 def test_bodies_larger_than_any_window_arrive(server, tmp_path):
     with server(tmp_path) as url, in_process(Http2User, url) as (user, _):
