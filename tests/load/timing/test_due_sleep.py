@@ -1,5 +1,6 @@
 """Users that think are woken in the order of their times, never early, and those who are stopped are forgotten."""
 
+from itertools import pairwise
 from time import monotonic_ns
 
 import gevent
@@ -32,18 +33,23 @@ def sleepers() -> int:
 
 
 def test_sleepers_wake_in_the_order_of_their_times_and_none_early() -> None:
-    woken: list[float] = []
+    times_ns = [ms * 1_000_000 for ms in (60, 20, 40, 20, 80, 1)]
+    started_ns: list[int] = []
+    woken: list[int] = []
 
-    def user(seconds: float) -> None:
-        due_ns = monotonic_ns() + int(seconds * 1e9)
-        sleep(seconds)
-        assert monotonic_ns() >= due_ns - TICK_NS
-        woken.append(seconds)
+    def user(number: int) -> None:
+        started_ns.append(monotonic_ns())
+        sleep(times_ns[number] / 1e9)
+        assert monotonic_ns() >= started_ns[number] + times_ns[number] - TICK_NS
+        woken.append(number)
 
-    times = [0.06, 0.02, 0.04, 0.02, 0.08, 0.001]
-    users = [gevent.spawn(user, seconds) for seconds in times]
+    users = [gevent.spawn(user, number) for number in range(len(times_ns))]
+    users.append(gevent.spawn(lambda: started_ns.append(monotonic_ns())))
     gevent.joinall(users, timeout=DEADLINE_S, raise_error=True)
-    assert woken == sorted(times)
+    assert len(woken) == len(times_ns)
+    # The process may be preempted, so a sleep is only known to begin before the next user starts.
+    for earlier, later in pairwise(woken):
+        assert started_ns[earlier] + times_ns[earlier] <= started_ns[later + 1] + times_ns[later] + TICK_NS
     assert sleepers() == 0
 
 
