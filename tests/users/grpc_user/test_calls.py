@@ -142,10 +142,11 @@ def test_an_unread_stream_holds_up_its_server_but_no_other_call(server, sample):
         assert [reply.number for reply in call] == list(range(200))
 
 
-def test_requests_are_taken_no_faster_than_the_server_reads(server, sample):
+def test_requests_are_taken_no_faster_than_the_server_reads(stubs, sample, tmp_path):
     taken = []
     wishes = (taken.append(1) or sample.Wish(data=bytes(100_000), delay_s=3) for _ in range(2_000))
-    with in_process(GrpcUser, server.host) as (user, _):
+    # By default, grpcio adapts its window to the round-trip time. On a busy machine it has offered 64 MiB.
+    with serving(stubs, tmp_path, "--fixed-window") as server, in_process(GrpcUser, server.host) as (user, _):
         call = sample.Stub(user.channel).Sum.future(wishes)
         assert settled(taken.__len__) < 500
         assert call.cancel()
