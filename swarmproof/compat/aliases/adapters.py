@@ -43,6 +43,14 @@ def gevent_wire(endpoint: Any) -> Any:
     return SocketWire((endpoint.host, endpoint.port), gevent.socket, gevent.sleep)
 
 
+def hidden_wait(case: Any, limit: Any, store: Any, stretches: Any) -> str:
+    from swarmproof.judge.checks.performance.evidence import outnumbered_waits
+    from swarmproof.judge.checks.performance.measuring import Samples
+
+    samples = Samples.of(store, limit, stretches, store.span())
+    return outnumbered_waits(case, samples) if samples else ""
+
+
 def sentence_of(case: Any, finding: Any) -> str:
     from swarmproof.judge.counterexamples.explain import counterexample
 

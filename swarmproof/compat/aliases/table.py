@@ -125,6 +125,11 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.fleet.final_reading.stores": {"main": f"{_PROGRAMS}:read_main", "ANSWER_SUFFIX": "records.run.read_protocol"},
     "running.launcher.argument_check": {"main": f"{_PROGRAMS}:inspect_main"},
     "running.launcher.locust_process": _in(_PROGRAMS, "FINAL_READS PLANNED_LOCUST USERS_ROLES"),
+    "judge.checks.performance.evidence": {"hidden_wait": _ADAPTERS},
+    "judge.checks.performance.limits": {
+        "find_operation": "judge.checks.performance.limit_names",
+        "measure": "judge.checks.performance.measuring",
+    },
     "judge.read_back": {"field_of": _ADAPTERS},
     "judge.claims": {"ANY_CLAIMS": "compat.aliases.claims"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge.checks.load_observations import observations_of_load
-from swarmproof.judge.checks.performance.hidden_waits import blocked_text
+from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.observations.rules import (
     GENERATOR_TROUBLE,
     LOST_WORKER,

@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.judge.checks.performance.hidden_waits import blocked_text
+from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.verdict import plural
 from swarmproof.records.rates import parse_stages

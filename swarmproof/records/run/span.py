@@ -32,6 +32,10 @@ class Span:
             end_s = max(end_s, begin_s + _LEAST_S)
         return cls(begin_s, end_s, blur_ns * _S_PER_NS)
 
+    @property
+    def length_s(self) -> float:
+        return max(0.0, self.end_s - self.begin_s)
+
     def overlap_s(self, start_s: float, end_s: float) -> float:
         """How much of a stretch the load ran for."""
         return max(0.0, min(end_s, self.end_s) - max(start_s, self.begin_s))

@@ -18,8 +18,10 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.performance.evidence import WHY_MISSING, missing_values
 from swarmproof.judge.checks.performance.limit_names import (
     find_metric,
+    find_operation,
     is_last_word,
     name_note,
     why_ambiguous,
@@ -27,15 +29,8 @@ from swarmproof.judge.checks.performance.limit_names import (
     why_merged,
     why_unusable,
 )
-from swarmproof.judge.checks.performance.limits import (
-    PERCENTILES,
-    RECOVERY,
-    SUBJECT,
-    Stretch,
-    find_operation,
-    metric_figure,
-)
-from swarmproof.judge.checks.performance.stream_limits import WHY_MISSING, missing_values
+from swarmproof.judge.checks.performance.limits import PERCENTILES, RECOVERY, SUBJECT, Stretch
+from swarmproof.judge.checks.performance.measuring import metric_figure
 from swarmproof.judge.observations.rules import FAILED_REQUESTS, NOTED
 from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.records.measurements.histogram import Histogram
@@ -275,7 +270,7 @@ def _why_values_are_missing(
     if not change.above or change.metric == "rate":
         return ""
     limit_s = change.limit(found.base or 0.0)
-    counts = [sum(count for _, count in missing_values(store, name, limit_s)) for store in stores]
+    counts = [missing_values(store, name, limit_s).total() for store in stores]
     totals = [max(1, size + count) for size, count in zip(sizes, counts, strict=True)]
     before, after = (count / total for count, total in zip(counts, totals, strict=True))
     allowed = min(_FEW_FAILURES, 1 - PERCENTILES.get(change.metric, 0.0) / 100)

@@ -6,7 +6,8 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, measure, read_limit, split_limits
+from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, read_limit, split_limits
+from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.judge.history import read_history
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch

@@ -9,16 +9,9 @@ import pytest
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.hidden_waits import why_undecided
-from swarmproof.judge.checks.performance.limits import (
-    Limit,
-    ThresholdError,
-    measure,
-    measure_during,
-    read_limit,
-    split_limit,
-    why_inapplicable,
-)
+from swarmproof.judge.checks.performance.evidence import why_undecided
+from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, read_limit, split_limit
+from swarmproof.judge.checks.performance.measuring import Samples, measure, why_inapplicable
 from swarmproof.judge.history import read_history
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.during import Period
@@ -216,7 +209,8 @@ def test_blocks_in_flight_at_the_heal_are_during_the_fault(took_s: float, wanted
     store = add(run(), "x", [0.1], (TIME, GROUP, COMPLETE))
     add(store, "x", [took_s], (TIME, GROUP, outcome), at=[1011])
     periods, whole = [Period(1005 * S, 1005 * S, 1008 * S)], (SECONDS.start, SECONDS.stop)
-    assert measure_during(store, limit("max{x} during faults < 5s"), periods, whole) == pytest.approx(wanted)
+    samples = Samples.of(store, limit("max{x} during faults < 5s"), [whole], store.span())
+    assert samples.figure_during(periods, whole) == pytest.approx(wanted)
 
 
 def test_a_comparison_shows_metrics_only_if_there_are_any() -> None:

@@ -1,9 +1,9 @@
 """Evaluates `memory{app} < 50MB`: the peak of each instance of a service, with its children, during the load."""
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-from swarmproof.judge.checks.performance.limits import Limit
+from swarmproof.judge.checks.performance.limits import Limit, Result
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader
 
 if TYPE_CHECKING:
@@ -14,14 +14,6 @@ MAX_GAP_S: Final = 5.0
 MAX_GAP_SHARE: Final = 5 / 3600
 #: Kubernetes renews its figures up to 60 s apart, and is asked every 5 s.
 MAX_POD_GAP_S: Final = 70.0
-
-
-class MemoryResult(NamedTuple):
-    """`holds` is None if the samples cannot decide the limit."""
-
-    peak_bytes: float | None
-    holds: bool | None
-    text: str
 
 
 @dataclass(slots=True)
@@ -39,7 +31,7 @@ class _Instance:
         self.last_s, self.peak_bytes = at_s, max(self.peak_bytes, memory_bytes)
 
 
-def evaluate_memory(case: "Case", limit: Limit) -> MemoryResult:
+def evaluate_memory(case: "Case", limit: Limit) -> Result:
     """One sample can show that the peak is above a bound. That it is below takes samples of the whole load."""
     instances = [
         _Instance(member.name, MAX_POD_GAP_S if target.kind == "kubernetes" else MAX_GAP_S)
@@ -48,19 +40,18 @@ def evaluate_memory(case: "Case", limit: Limit) -> MemoryResult:
         if limit.operation in (target.name, member.name)
     ]
     if not instances:
-        return MemoryResult(None, False, f"{limit.left} was not measured: no plan has started such a service")
+        return Result(None, False, f"{limit.left} was not measured: no plan has started such a service")
     if why := _read_samples(case, instances):
-        return MemoryResult(None, None, f"{limit.left} is unknown: {why}")
+        return Result.unknown(limit, why)
     peak_bytes = limit.worst([instance.peak_bytes for instance in instances])
     holds = limit.holds(peak_bytes)
     if holds == limit.is_upper or not peak_bytes:
         for instance in instances:
             if instance.gap_s or not instance.peak_bytes:
                 when = f"for {instance.gap_s:.0f} s of" if instance.peak_bytes else "during"
-                text = f"{limit.left} is unknown: the memory of {instance.name} was not sampled {when} the load"
-                return MemoryResult(None, None, text)
+                return Result.unknown(limit, f"the memory of {instance.name} was not sampled {when} the load")
     worst = next(instance.name for instance in instances if instance.peak_bytes == peak_bytes)
-    return MemoryResult(peak_bytes, holds, limit.show(peak_bytes) + (f" ({worst})" if len(instances) > 1 else ""))
+    return Result(peak_bytes, holds, limit.show(peak_bytes) + (f" ({worst})" if len(instances) > 1 else ""))
 
 
 def _read_samples(case: "Case", instances: list[_Instance]) -> str:

@@ -3,7 +3,6 @@
 from typing import Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.checks.performance.limits import untimed_names
 from swarmproof.judge.verdict import grouped
 from swarmproof.records.measurements.latency import OK, LatencyStore
 
@@ -19,7 +18,7 @@ def unverified_events(store: LatencyStore) -> str:
     if not untimed or untimed < _NEARLY_ALL * successes:
         return ""
     return (
-        f"whether the server handled {name_some(untimed_names(store))}: "
+        f"whether the server handled {name_some(list(filter(store.untimed, store.operations())))}: "
         f"{grouped(untimed)} of {grouped(successes)} successes have no response time"
     )
 

@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from typing import Any, Final
 
-from swarmproof.judge.checks.performance.limits import Limit, measure, stored_limits
+from swarmproof.judge.checks.performance.limits import Limit, stored_limits
+from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.records.measurements.latency import LatencyStore
 

@@ -5,15 +5,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from swarmproof.judge.checks.performance.limits import (
-    MEMORY,
-    RECOVERY,
-    Limit,
-    ThresholdError,
-    measure,
-    stored_limits,
-    why_inapplicable,
-)
+from swarmproof.judge.checks.performance.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
+from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped

@@ -7,9 +7,8 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE
-from swarmproof.judge.checks.performance.hidden_waits import why_undecided
-from swarmproof.judge.checks.performance.limits import why_inapplicable
-from swarmproof.judge.checks.performance.stream_limits import why_streams_are_missing
+from swarmproof.judge.checks.performance.evidence import why_undecided, why_values_are_missing
+from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
@@ -127,8 +126,11 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
         step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
     step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
     for limit in goal.limits if not step.breaches else ():
-        if why := why_undecided(contents, limit) or why_streams_are_missing(
-            contents.latency, limit, [(start, window.until)]
+        samples = Samples.of(contents.latency, limit, [(start, window.until)], contents.latency.span())
+        if (
+            samples
+            and limit.bounds_waits
+            and (why := why_undecided(contents, limit) or why_values_are_missing(samples))
         ):
             step.breaches.append(Breach(name_of(limit), why))
     unfit = (f"{limit}: {why}" for limit in goal.limits if (why := why_inapplicable(contents.latency, limit)))

@@ -12,7 +12,8 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from swarmproof.judge.checks.performance.limit_names import find_request
-from swarmproof.judge.checks.performance.limits import Limit, measure, why_inapplicable
+from swarmproof.judge.checks.performance.limits import Limit
+from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
 from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS_STARTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore

@@ -1,0 +1,178 @@
+"""What the samples leave open about a limit that they keep.
+
+It is unknown if what had not ended, or left no value, could have missed it. It passes with a reservation if long waits
+left too few samples, or if the run could not have missed it.
+"""
+
+import math
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_hangs_may_fail
+from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, PERCENTILES, RATIOS, Limit, misfit
+from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.verdict import plural
+from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.metrics import BUILT_IN, GROUP, METRIC, UNFINISHED
+from swarmproof.records.measurements.offered import TASKS
+from swarmproof.records.measurements.stream_waits import lower_bound_s
+from swarmproof.records.run.load_info import LoadInfo
+
+if TYPE_CHECKING:
+    from swarmproof.judge.case import Case
+
+WHY_MISSING: Final = "because requests or streams failed, had no further event or had not ended"
+UNIT_HINTS: Final = {None: "; a time without a unit is in seconds", "m": "; m means minutes"}
+
+
+def blocked_text(evidence: Evidence) -> str:
+    """The users that were blocked without reporting a request, as a phrase; "" when there were none."""
+    if not evidence.blocked:
+        return ""
+    place, (_, longest_s) = max(evidence.blocked.items(), key=lambda item: item[1][1])
+    users = plural(sum(count for count, _ in evidence.blocked.values()), "user")
+    return f"{users} blocked until stopped without reporting a request, one for at least {longest_s:.1f} s in {place}"
+
+
+class Measured(Protocol):
+    """The judge's `Case`, or a report's `Contents`."""
+
+    @property
+    def latency(self) -> LatencyStore | None: ...
+
+    @property
+    def load(self) -> dict[str, Any]: ...
+
+
+def why_undecided(case: Measured, limit: Limit) -> str:
+    """Return why the waits that had not ended with the load leave a limit on a time unknown; "" if they do not."""
+    store = case.latency
+    if store is None or not limit.bounds_waits or limit.phase == BEFORE:
+        return ""
+    info, request = find_metric(store, limit.operation), find_request(store, limit.operation)
+    long_s = max(limit.value, BLOCKED_AFTER_S)
+    tolerated_s = _tolerated_s(case, limit, store.measured().span().length_s)
+
+    def too_long(thing: str, waits: list[tuple[int, float]], over_s: float = long_s) -> str:
+        waits = [(count, waited_s) for count, waited_s in waits if waited_s > over_s]
+        if sum(count * waited_s for count, waited_s in waits) <= tolerated_s:
+            return ""
+        things, least_s = plural(sum(count for count, _ in waits), thing), max(waited_s for _, waited_s in waits)
+        return f"{things} had not ended, one after at least {least_s:.1f} s, and waiting users add no further samples"
+
+    if info:
+        if info.kind == GROUP:
+            blocks = info.totals[UNFINISHED].distribution().above(long_s)
+            return too_long("block", [(blocks.count, blocks.mean)], 0) if blocks.count else ""
+        if not info.is_time:
+            return ""
+        unended = store.evidence.streams.unended.get(info.name, {}).items()
+        if why := too_long("stream", [(count, lower_bound_s(length)) for (_, length), count in unended]):
+            return why
+        # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
+        tolerated_s = 0.0 if limit.metric == "max" else tolerated_s
+        request = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
+    # The request of a blocked user has no name yet, and its wait is known only to BLOCKED_AFTER_S.
+    blocked_s = store.evidence.longest_blocked_s if not request or request in store.evidence.heard else 0
+    if blocked_s and blocked_s + BLOCKED_AFTER_S > limit.value:
+        return blocked_text(store.evidence)
+    unanswered = (wait for name, wait in store.unanswered().items() if not request or name == request)
+    return too_long("request", [(count, longest_us / 1e6) for count, longest_us in unanswered])
+
+
+def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
+    """The share of all users' time that the percentile leaves out.
+
+    A waiting user sends nothing more, so a hang adds one sample per user. It is weighed by its length instead.
+    """
+    users = LoadInfo.from_json(case.load).users or 1
+    return (1 - PERCENTILES.get(limit.metric, 99.0) / 100) * users * period_s
+
+
+def why_values_are_missing(samples: Samples) -> str:
+    """Return why a limit is unknown; "" if it holds even if every missing value of a stream or group is a bad one."""
+    limit, info = samples.limit, samples.info
+    if info and limit.metric == "fail_ratio":
+        # Hanging blocks are recorded when the load ends, so only the last window has them.
+        from_s = int(samples.store.span().end_s) - limit.window_s if limit.window_s else 0
+        last = samples.within(*((max(start, from_s), end) for start, end in samples.stretches))
+        return why_hangs_may_fail(info, last.values, limit.holds)
+    if info and limit.bounds_waits and (missing := missing_values(samples.store, info.name, limit.value)):
+        allowed = 1 - PERCENTILES.get(limit.metric, 100.0) / 100
+        for window in samples.windows():
+            count, values = window.total_of(missing), window.values.complete
+            if count and values.above(limit.value).count + count > allowed * (values.count + count):
+                return f"{plural(count, 'value')} could not be measured, {WHY_MISSING}"
+    return ""
+
+
+def missing_values(store: LatencyStore, name: str, at_least_s: float) -> Counter[int]:
+    """Count, by second, the values of a metric that were never measured, and may be this long."""
+    found = Counter[int]()
+    for (second, length), count in store.evidence.streams.missing.get(name, {}).items():
+        if lower_bound_s(length) >= at_least_s:
+            found[second] += count
+    return found
+
+
+def outnumbered_waits(case: "Case", samples: Samples) -> str:
+    """For `not_checked`: long waits that ended, but left too few samples to miss the limit; "" without any."""
+    load, limit, info = case.info.load, samples.limit, samples.info
+    # Each request that was due is a sample. A late task delays only its first one, which may have another name.
+    counts_waits = load.is_open and not load.unscheduled_classes and not (load.rate_counts == TASKS and limit.operation)
+    if counts_waits or not limit.bounds_waits or limit.metric == "max" or (info and info.kind == METRIC):
+        return ""
+    long_s = max(limit.value, BLOCKED_AFTER_S)
+    if info:
+        every = Distribution.merged([samples.values.complete.pack(), samples.values.incomplete.pack()])
+        slow = every.above(long_s)
+        total, count, sum_s, longest_s = every.count, slow.count, slow.sum, slow.maximum
+    else:
+        waits = samples.times.above(long_s * 1e6)
+        total, count, sum_s, longest_s = samples.times.total, waits.total, waits.sum_us / 1e6, waits.max_us / 1e6
+    if sum_s <= _tolerated_s(case, limit, min(samples.length_s, limit.window_s or math.inf)):
+        return ""
+    remedies = "max or recovery" if limit.phase != BEFORE and case.fault_periods else "max"
+    return (
+        f"threshold {limit.left} does not reflect waits of up to {longest_s:.1f} s: waiting users send "
+        f"nothing, so these are only {count} of {plural(total, 'sample')}; "
+        f"set a threshold on {remedies}{'' if load.is_open else ', or use --rate'}"
+    )
+
+
+def why_weak(samples: Samples, whole: LatencyStore) -> str:
+    """Return `Result.weakness`, or "" if passing means what the limit says. `whole` includes the warm-up."""
+    limit, info, store = samples.limit, samples.info, samples.store
+    if why := misfit(limit):  # only in runs of earlier releases
+        return f"has a wrong unit: {why}"
+    if info and info.kind == METRIC and limit.metric not in NOT_TIMES:
+        return ""  # a script may add any value
+    if limit.holds(0) and limit.holds(1 if limit.metric in RATIOS else math.inf):
+        return "could not have been missed: every possible value passes"
+    if limit.metric in RATIOS and limit.is_upper and limit.value == 1 and limit.unit is None:
+        return "is missed only by a share of 100%; for one per cent write 1%"
+    if limit.is_of_distribution:
+        longest_s = info.values().complete.maximum if info else whole.histogram(samples.request).max_us / 1e6
+        why = why_beyond_the_run(limit, whole, longest_s)
+        return why and f"could not have been missed: {why}"
+    if not info and store.untimed(samples.request) and _needs_untimed_events(samples):
+        return "passed only by counting events without a response time, which do not show that the server answered"
+    return ""
+
+
+def why_beyond_the_run(limit: Limit, whole: LatencyStore, longest_s: float = 0) -> str:
+    """Say that a limit allows more time than the load took, unless the script has reported such a time."""
+    length_s = whole.span().length_s
+    if not (limit.is_upper and longest_s <= length_s + 1 < limit.value):  # the last requests end after the load
+        return ""
+    return f"it allows {limit.value:g} s, and the load lasted {length_s:.0f} s{UNIT_HINTS.get(limit.unit, '')}"
+
+
+def _needs_untimed_events(samples: Samples) -> bool:
+    limit, has_timed = samples.limit, samples.store.timed(samples.request).total > 0
+    if limit.metric in RATIOS:
+        return limit.is_upper and not has_timed
+    rates = ((sum(part.outcomes) - part.untimed) / part.length_s for part in samples.windows() if part.length_s)
+    return limit.metric == "rate" and limit.operation is None and has_timed and not all(map(limit.holds, rates))

@@ -1,0 +1,197 @@
+"""What a limit measures in the records of a load, the same live and at the end."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_ambiguous, why_unusable
+from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, PERCENTILES, RATIOS, TOTALS, Limit, Stretch
+from swarmproof.records.durations import UNITS_S
+from swarmproof.records.measurements import during
+from swarmproof.records.measurements.histogram import Histogram, merge
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency_pages import outcomes_of
+from swarmproof.records.measurements.metric_store import MetricInfo, Values
+from swarmproof.records.measurements.metrics import COMPLETE
+from swarmproof.records.run.span import Span
+
+
+@dataclass(frozen=True)
+class Samples:
+    """The requests, or the values of a metric or group, that a limit applies to in some seconds of a run."""
+
+    store: LatencyStore
+    limit: Limit
+    stretches: Sequence[Stretch]
+    #: Of a second that the load did not fill, only its part counts. None if it filled them all.
+    load: Span | None
+    #: What the limit's name refers to. Both are None for a limit on all requests.
+    info: MetricInfo | None
+    request: str | None
+    #: Failed connection attempts by second. Users that only listen have no failed request to show a dead server.
+    refusals: Mapping[int, int]
+
+    @classmethod
+    def of(cls, store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> "Samples | None":
+        """Return None if the limit's name refers to nothing, or to something that it does not fit."""
+        info, request = find_metric(store, limit.operation), find_request(store, limit.operation)
+        if limit.operation is not None and (not (info or request) or why_inapplicable(store, limit)):
+            return None
+        counts_refusals = limit.operation is None and limit.metric in ("rate", "count", "fail_ratio")
+        return cls(store, limit, stretches, load, info, request, store.final_refusals() if counts_refusals else {})
+
+    def within(self, *stretches: Stretch) -> "Samples":
+        return replace(self, stretches=stretches)
+
+    def windows(self) -> Iterable["Samples"]:
+        """Return the parts that must each keep the limit."""
+        if self.limit.window_s is None:
+            return [self] if self.stretches else []
+        return map(self.within, _sliding_windows(self.stretches, self.limit, self.load))
+
+    @property
+    def length_s(self) -> float:
+        return sum(self.load.overlap_s(start, end) if self.load else end - start for start, end in self.stretches)
+
+    @cached_property
+    def values(self) -> Values:
+        return self.store.metrics.values(self.info.name if self.info else "", self.stretches)
+
+    @cached_property
+    def times(self) -> Histogram:
+        return merge([self.store.timed(self.request, *stretch) for stretch in self.stretches])
+
+    @cached_property
+    def outcomes(self) -> tuple[int, int, int]:
+        """How many requests succeeded, failed, and have an unknown outcome."""
+        return outcomes_of(self.store.outcomes(self.request, *stretch) for stretch in self.stretches)[:3]
+
+    @property
+    def untimed(self) -> int:
+        """The successes without a response time. A ratio of a name that is never timed takes them for its requests."""
+        if self.limit.metric in RATIOS and not self.store.timed(self.request).total:
+            return 0
+        return sum(self.store.untimed(self.request, *stretch) for stretch in self.stretches)
+
+    def total_of(self, by_second: Mapping[int, int]) -> int:
+        return sum(by_second.get(second, 0) for stretch in self.stretches if by_second for second in range(*stretch))
+
+    def figure(self) -> float | None:
+        """Return the figure of the worst window; None if nothing was measured."""
+        windows = self.windows()
+        return self._worst(
+            window._of_values(window.values) if self.info else window._of_requests() for window in windows
+        )
+
+    def figure_during(self, faults: Sequence[during.Period], whole: Stretch) -> float | None:
+        """Return the figure during these faults. Requests just before and after a fault must not dilute it."""
+        if not self.limit.is_of_distribution or self.limit.window_s or (self.info and not self.info.is_time):
+            choices = during.touched_seconds(faults, *whole), during.filled_seconds(faults, *whole)
+            return self._worst(self.within(*during.joined(seconds)).figure() for seconds in choices)
+        if self.info:
+            return self._worst(map(self._of_values, during.values_during(self.store.metrics, self.info, faults, whole)))
+        return during.times_during(lambda *stretch: self.within(stretch).times, faults, *whole).figure(self._of_times)
+
+    def _worst(self, figures: Iterable[float | None]) -> float | None:
+        known = [figure for figure in figures if figure is not None]
+        return self.limit.worst(known) if known else None
+
+    def _of_values(self, values: Values) -> float | None:
+        limit = self.limit
+        found = metric_figure(values, limit.metric, self.length_s, is_upper_limit=limit.is_upper)
+        if found is None and limit.is_upper and limit.is_of_distribution:
+            # Without a complete block, the others can still miss a limit, but they cannot meet it.
+            slow = values.incomplete.above(limit.value)
+            return slow.figure(PERCENTILES.get(limit.metric, limit.metric)) if slow.count else None
+        return found
+
+    def _of_requests(self) -> float | None:
+        metric, (ok, failed, unknown), refused = self.limit.metric, self.outcomes, self.total_of(self.refusals)
+        ended = ok + failed + unknown
+        if metric in ("rate", "count"):
+            length_s = self.length_s if metric == "rate" else 1
+            return (0 if refused and not ok else ended) / length_s if length_s else None
+        if metric in RATIOS:
+            total = ended + refused - self.untimed
+            return (failed + refused if metric == "fail_ratio" else unknown) / total if total else None
+        return self._of_times(self.times) if ended and self.times.total else None
+
+    def _of_times(self, times: Histogram) -> float:
+        if self.limit.metric == "mean":
+            return times.sum_us / times.total / 1e6
+        if self.limit.metric in PERCENTILES:
+            return times.percentile_us(PERCENTILES[self.limit.metric]) / 1e6
+        return (times.max_us if self.limit.metric == "max" else times.min_us) / 1e6
+
+
+def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None = None) -> float | None:
+    """Return a limit's figure in these seconds, or None. Events without a response time lower no time or ratio."""
+    samples = Samples.of(store, limit, stretches, load)
+    return samples.figure() if samples else None
+
+
+def metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limit: bool) -> float | None:
+    """Return a figure of a metric or group that was measured for `length_s`; None without values."""
+    count = values.complete.count
+    if figure == "rate":
+        return count / length_s if length_s > 0 else None
+    if figure in TOTALS:
+        return count if figure == "count" else values.complete.sum
+    if figure in RATIOS:
+        return values.failed / (count + values.failed) if count or values.failed else None
+    return values.figure(PERCENTILES.get(figure, figure), is_upper_limit=is_upper_limit)
+
+
+def _sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:
+    """Yield the sliding windows of each stretch, or the stretch itself if it has no room for one.
+
+    The load fills its first and last second only in part. Each gets a window that is as near to the wanted length as
+    possible, so every request is in one. A rate gets none: over part of a second it depends on the users' rhythm.
+    """
+    window_s = limit.window_s or 0
+    for start, end in stretches:
+        first, last = start, end
+        if load is not None:
+            whole_from, whole_to = load.whole_seconds()
+            first, last = max(start, whole_from), min(end, whole_to)
+        if last - first < window_s:
+            yield start, end
+            continue
+        for at in range(first, last - window_s + 1):
+            yield at, at + window_s
+        if load is not None and limit.metric != "rate" and (limit.is_upper or limit.metric not in TOTALS):
+            yield start, first + window_s - min(1, round(load.overlap_s(start, first)))
+            yield last - window_s + min(1, round(load.overlap_s(last, end))), end
+
+
+def why_inapplicable(store: LatencyStore, limit: Limit) -> str:
+    """Return why a limit does not fit what its name turned out to be in this run, with a remedy; "" if it fits."""
+    if limit.operation is None or limit.metric == MEMORY:
+        return ""
+    if (info := find_metric(store, limit.operation)) is None:
+        is_request = find_request(store, limit.operation) is not None
+        if is_request and limit.value < 0:
+            return "a response time is never negative"
+        if is_request and limit.metric == "sum":
+            return "only a Metric has a sum; count gives the number of requests"
+        return why_ambiguous(store.operations(), limit.operation)
+    if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
+        return why or _why_rate_is_ambiguous(limit, info)
+    if info.is_time and limit.unit not in UNITS_S:
+        return f"{info.name} is a time; give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
+    if not info.is_time and limit.unit is not None:
+        return f'{info.name} is not a time; write the limit without a unit, or give the Metric one, such as unit="ms"'
+    return ""
+
+
+def _why_rate_is_ambiguous(limit: Limit, info: MetricInfo) -> str:
+    """Ask for a unit if the limit could mean the share of ones among zeros and ones, as `rate` does in k6."""
+    if limit.metric != "rate" or limit.unit is not None or limit.value > 1 or info.is_time:
+        return ""
+    values = info.totals[COMPLETE].distribution()
+    if values.minimum < 0 or values.maximum > 1 or values.sum != values.above(0).count:
+        return ""
+    if values.count and limit.holds(values.mean) and (values.minimum == 1 or limit.value == 0):
+        return ""  # a counter, or a test for any value at all, that would also pass as a share
+    bound = f"{{{limit.operation}}} {limit.sign} {limit.value:g}"
+    return f"write 'mean{bound}' for the share of ones, or 'rate{bound}/s' for the values per second"

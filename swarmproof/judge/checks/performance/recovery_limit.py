@@ -1,0 +1,28 @@
+"""Evaluates `recovery < 3s`: the longest recovery time, after a fault or from an unplanned outage."""
+
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, why_script_may_miss
+from swarmproof.judge.checks.performance.evidence import UNIT_HINTS, why_beyond_the_run
+from swarmproof.judge.checks.performance.limits import Limit, Result, misfit
+from swarmproof.judge.observations.accounting import Accounting
+
+
+def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None]) -> Result:
+    """A limit is decided only if both bounds of the recovery time agree, and no unmeasured outage could miss it."""
+    at_most_s, remark, at_least_s = recovery_of(case)
+    holds = at_most_s is not None and limit.holds(at_most_s)
+    if not holds and limit.is_upper and (why := why_script_may_miss(case, limit.holds)):
+        return Result.unknown(limit, why, at_most_s)
+    if at_least_s is not None and limit.holds(at_least_s) != holds:
+        took = f"at least {at_least_s:.2f}" if at_most_s is None else f"between {at_least_s:.2f} and {at_most_s:.2f}"
+        return Result.unknown(limit, f"it took {took} s, and no request shows more", at_most_s)
+    text = (limit.left if at_most_s is None else limit.show(at_most_s)) + remark
+    if not holds:
+        return Result(at_most_s, False, text)
+    named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
+    doubt = max(doubts_of(case, named | limited_failures), default=None)
+    if doubt and limit.is_upper and not limit.holds(doubt.seconds):
+        return Result.unknown(limit, doubt.text, at_most_s)
+    # Any such limit demands a recovery, so only a doubtful unit is pointed out.
+    why = why_beyond_the_run(limit, case.latency) if case.latency and limit.unit in UNIT_HINTS else misfit(limit)
+    return Result(at_most_s, True, text, why and f"may have a wrong unit: {why}")
