@@ -1,6 +1,7 @@
 """`Case`: the records of one run, or one bare history, read once for all checks."""
 
 import contextlib
+from collections import Counter
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
@@ -28,6 +29,7 @@ from swarmproof.judge.verdict import Check, Examined, plural
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.measurements.evidence import OTHERS
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import ADVICE, is_folded
 from swarmproof.records.measurements.violations import Violation, read_violations
@@ -88,6 +90,7 @@ class Case:
         self.events = events or no_events()
         self.faults = faults or []
         self.fault_periods = [FaultPeriod.of(fault) for fault in self.faults if fault.took_effect]
+        self.hit_members = {name for fault in self.faults if fault.took_effect for name in fault.members}
         self.all_leaders = leaders or []
         self.clients = Clients(facts or {}, ())
         #: The leaders of the cluster that the users addressed, in the order of time.
@@ -242,6 +245,19 @@ class Case:
             with salvaging(self.run, self.run.file(TRAFFIC_JSON), RunDirectoryError):
                 return read_traffic(self.run)
         return None
+
+    @property
+    def destinations(self) -> Counter[str]:
+        """How often the users' Python code connected or sent to each address."""
+        used = self.latency.evidence.destinations.items() if self.latency else ()
+        return Counter({address: count for address, count in used if address != OTHERS})
+
+    @cached_property
+    def load_size(self) -> int:
+        """The number of requests, or else of operations; 0 unless the load began and ended."""
+        if self.latency is None or None in (self.info.load.start_ns, self.info.load.end_ns):
+            return 0
+        return sum(self.latency.outcomes()[:3]) or self.operations
 
     @cached_property
     def older_keys(self) -> list[str]:

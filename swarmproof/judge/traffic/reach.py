@@ -1,46 +1,39 @@
 """Follows the load through the recorded traffic: which members it reached, directly or through other members.
 
-Most connections have a known caller. Short ones do not, so they count by how they rise above the idle traffic before
-the load. A member is unreached only if no traffic and no unobservable channel could have brought it load.
+A member is reached if the users connected to it, or if its traffic with a reached member rose above the idle traffic
+before the load. It is unreached only if no traffic and no unobservable channel could have brought it load.
+
+Connections alone cannot decide that, because health checks use them too and short ones have no known caller. Nor can
+outages: a run need not have a fault, and a sound application hides the death of its cache, replica or worker.
 """
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import IntEnum
 from itertools import accumulate
-from typing import Final, NamedTuple
+from typing import Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.run.traffic import (
-    BY_UDP,
-    LOAD,
-    NOT_LOCAL,
-    UNIDENTIFIED,
-    UNIX,
-    Burst,
-    Flow,
-    Listener,
-    Traffic,
-    address_of,
-    host_and_port,
-    is_loopback_host,
-)
+from swarmproof.judge.case import Case
+from swarmproof.records.run import traffic as recorded
+from swarmproof.records.run.deploys import MIGRATION, Period
+from swarmproof.records.run.faults import QUIET_FROM_S, QUIET_UNTIL_S, FaultRecord
+from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, Burst, Flow, Listener, Traffic, host_and_port
 
 #: Idle traffic is measured for so long before the load.
-IDLE_NS: Final = 5 * NS_PER_S
-#: Closed connections are dated when their report is read.
-LATE_NS: Final = 300_000_000
-#: `test_start` listeners of workers run after the master's start, and their requests are not load.
-SETUP_NS: Final = NS_PER_S
+_IDLE_NS: Final = 5 * NS_PER_S
+#: A segment is dated by the kernel's timer ticks, or, if its connection is closed, when the report is read.
+_EARLY_NS, _LATE_NS = 10_000_000, 300_000_000
 #: Traffic has risen if it is more than so many times the idle traffic.
-RISE: Final = 2
+_RISE: Final = 2
 #: Segments that a slow health check may add to it, having been missed while idle.
-STRAY_SEGMENTS: Final = 2
-#: When the users are known to have gone elsewhere, traffic of unknown origin is load only if it has this share of
-#: their requests, or this rate: the reports of a busy port are sampled.
-MIN_SHARE: Final = 0.1
-AMPLE_PER_S: Final = 10
+_STRAY_SEGMENTS: Final = 2
+#: Traffic stands for the load if it has this share of the requests, or this rate: a busy port is only sampled.
+_MIN_SHARE, _AMPLE_PER_S = 0.1, 10
+#: Beyond these, bursts may have been merged or sampled, so that a short period seems silent.
+_EXACT_BURSTS, _BUSY_CONNECTIONS = 400, 50
 
 
 class Reached(IntEnum):
@@ -49,223 +42,203 @@ class Reached(IntEnum):
     YES = 2
 
 
-class Period(NamedTuple):
-    """The load. From `first_fault_ns` on, the supervisor's helpers ask more questions than they do when idle."""
-
-    start_ns: int
-    end_ns: int
-    first_fault_ns: int
-    requests: int
-
-
 class Reach:
-    """`destinations`: how often the users' Python code connected or sent to each address.
+    """The way of the load according to the socket tables of this machine."""
 
-    `probed`: the targets that the supervisor keeps asking once a fault has begun.
-    """
-
-    def __init__(
-        self, traffic: Traffic, destinations: Mapping[str, int], period: Period, probed: Collection[str] = ()
-    ) -> None:
-        self.traffic, self.period, self._probed = traffic, period, probed
-        self._idle_ns = max(1, min(IDLE_NS, period.start_ns - traffic.from_ns))
+    def __init__(self, case: Case, traffic: Traffic) -> None:
+        self._case, self._traffic = case, traffic
+        self._start_ns, self._end_ns = start_ns, end_ns = case.info.load.start_ns or 0, case.info.load.end_ns or 0
+        self._idle_ns = max(1, min(_IDLE_NS, start_ns - traffic.from_ns))
+        # After a fault, the supervisor's helpers ask more questions than they do when idle.
+        fault_ns = min([end_ns, *(fault.requested_ns for fault in case.faults)])
+        self._calm_until_ns = fault_ns if fault_ns - start_ns >= NS_PER_S else end_ns + _LATE_NS
+        periods = (period for fault in case.faults for period in _commands_of(fault, traffic.to_ns))
+        self._commands = joined((begin - _EARLY_NS, end + _LATE_NS) for begin, end in periods)
+        self._flows = [flow if flow.caller == LOAD else self._without_commands(flow) for flow in traffic.flows]
+        #: Why missing traffic shows nothing, or "".
+        self.unobserved = traffic.unobserved
+        if self._commands_fill(start_ns, end_ns):
+            self.unobserved = traffic.unobserved or "the plan's commands ran throughout the load"
         self.members = {member.name: member for member in traffic.members}
         self._by_address = dict.fromkeys(traffic.other_listeners, "")
-        self._by_address |= {address: one.name for one in traffic.members for address in one.addresses}
-        self._ports = {host_and_port(address)[1] for address in self._by_address}
-        self._incoming: dict[str, list[Flow]] = {name: [] for name in self.members}
-        for flow in traffic.flows:
-            if name := self.member_at(flow.address):
-                self._incoming[name].append(flow)
-        #: By member, the connections that the users made to it.
-        self.direct: Counter[str] = Counter()
-        used = Counter(destinations)
-        used.update({one.address: 1 for one in traffic.flows if one.caller == LOAD and self._is_used_by_users(one)})
-        #: The users' other destinations, the most frequent first.
+        self._by_address |= {address: member.name for member in traffic.members for address in member.addresses}
+        #: By member; those that leave the plan are under "".
+        self._incoming: dict[str, list[Flow]] = {name: [] for name in ("", *self.members)}
+        used = case.destinations
+        after_setup_ns = start_ns + min(NS_PER_S, (end_ns - start_ns) // 2)  # the `test_start` listeners of workers
+        for flow in self._flows:
+            self._incoming[self._member_at(flow.address) or ""].append(flow)
+            if flow.caller == LOAD and _segments([*flow.sent, *flow.received], after_setup_ns, end_ns):
+                used[flow.address] += 1
+        #: The users' connections by member, and their other destinations, the most frequent first.
+        self._direct: Counter[str] = Counter()
         self.elsewhere: list[str] = []
+        ports = {host_and_port(address)[1] for address in self._by_address}
         for address, count in used.most_common():
-            if name := self.member_at(address):
-                self.direct[name] += count
-            elif not self._is_refused(address):
+            if name := self._member_at(address):
+                self._direct[name] += count
+            # A client of `localhost` tries both address families, and a member may listen on only one.
+            elif not (name is None and self._is_local(address) and host_and_port(address)[1] in ports):
                 self.elsewhere.append(address)
         self.reached = self._follow()
 
-    def member_at(self, address: str) -> str:
-        """The name of the member that gets connections to this address, or ""."""
-        return next((self._by_address[one] for one in self._matching(address) if one in self._by_address), "")
-
-    def is_local(self, address: str) -> bool:
-        host = host_and_port(address)[0]
-        return address.startswith(UNIX) or is_loopback_host(host) or host in self.traffic.local_hosts
-
-    def got_only_strays(self, name: str, successes: int) -> bool:
+    def got_only_strays(self, target: str, successes: int) -> bool:
         """Whether the users sent it only a few requests, such as logins, and used another server of this machine."""
-        start_ns, end_ns, *_ = self.period
-        is_observed = not (self.members[name].hidden or self.traffic.unobserved or self.traffic.overflow_ns > start_ns)
-        if not (is_observed and self.direct[name] and any(map(self.is_local, self.elsewhere))):
+        used = [name for name in +self._direct if self.members[name].target == target]
+        if not used or self._traffic.overflow_ns > self._start_ns or not any(map(self._is_local, self.elsewhere)):
             return False
-        bursts = [burst for flow in self._incoming[name] for burst in (flow.sent or flow.received)]
-        enough = min(MIN_SHARE * successes, AMPLE_PER_S * (end_ns - start_ns) / NS_PER_S)
-        return self._segments(bursts, start_ns, self.traffic.to_ns) < enough
+        most = max(_segments(self._bursts(name), self._start_ns, self._traffic.to_ns) for name in used)
+        is_hidden = any(self.members[name].hidden for name in used)
+        return most < self._enough(_MIN_SHARE * (successes // len(used))) and not is_hidden
 
-    def outside_calls(self) -> list[tuple[str, str]]:
-        """Each reached member with an address outside the plan to which it sent data during the load."""
-        return [
-            (flow.caller, flow.address)
-            for flow in self.traffic.flows
-            if self.reached.get(flow.caller) == Reached.YES and not self.member_at(flow.address)
-            if self._segments(flow.sent, self.period.start_ns, self.period.end_ns + LATE_NS)
-        ]
+    def outside_calls(self) -> list[Flow]:
+        """Return the flows in which reached members sent data out of the plan during the load."""
+        flows = (flow for flow in self._incoming[""] if self.reached.get(flow.caller) == Reached.YES)
+        return [flow for flow in flows if _segments(flow.sent, self._start_ns, self._end_ns + _LATE_NS)]
 
-    def during(self, name: str, from_ns: int, to_ns: int) -> Reached:
-        """Whether the data that was sent to a member in this part of the load was more than idle traffic."""
-        levels = [self._level(self._unidentified(name), to_ns, STRAY_SEGMENTS, from_ns)]
-        for flow in self._incoming[name]:
-            if flow.caller == LOAD and self._segments(flow.sent, from_ns, to_ns):
-                return Reached.YES
-            if flow.caller in self.reached:
+    def during(self, name: str, from_ns: int, to_ns: int | None, end_ns: int) -> tuple[Reached, bool]:
+        """Whether a member had load in a period, by default until `end_ns`, and whether all of it would have shown."""
+        period, flows = (from_ns + _LATE_NS, to_ns or end_ns + _LATE_NS), self._incoming[name]
+        level = self._level(self._bursts(name, [UNIDENTIFIED]), *period)
+        for flow in flows:
+            if flow.caller == LOAD and _segments(flow.sent, *period):
+                level = Reached.YES
+            elif flow.caller in self.reached:
                 caller = max(self.reached[flow.caller], Reached.PERHAPS)
-                levels.append(min(caller, self._level(flow.sent, to_ns, 0, from_ns)))
-        return max(levels)
+                level = max(level, min(caller, self._level(flow.sent, *period, stray=0)))
+        # The users' short connections have no known caller, and a worker may have a port for health checks.
+        fetched = (self._level(flow.received, *period) for flow in self._flows if flow.caller == name)
+        may_be_load = level == Reached.PERHAPS and (self._direct[name] or Reached.YES in fetched)
+        is_sampled = any(
+            len(flow.sent) > _EXACT_BURSTS or any(burst.connections > _BUSY_CONNECTIONS for burst in flow.sent)
+            for flow in flows
+            if flow.sent and flow.sent[-1].at_ns > from_ns
+        )
+        is_hidden = self.members[name].hidden or self._commands_fill(from_ns, to_ns or end_ns)
+        return level, not (may_be_load or is_sampled or is_hidden)
 
-    def may_fetch_work(self, name: str, from_ns: int, to_ns: int) -> bool:
-        """Whether it received more than idle traffic over connections that it had made, as a worker does."""
-        flows = (flow for flow in self.traffic.flows if flow.caller == name)
-        return any(self._level(flow.received, to_ns, STRAY_SEGMENTS, from_ns) == Reached.YES for flow in flows)
-
-    def sent_to(self, name: str) -> list[list[Burst]]:
-        """One list for each caller and address."""
-        return [flow.sent for flow in self._incoming[name] if flow.sent]
+    def is_server(self, target: str) -> bool:
+        """Whether anybody ever sent it data. A worker is sent nothing."""
+        names = {self._member_at(flow.address) for flow in self._traffic.flows if flow.sent}
+        return any(self.members[name].target == target for name in names if name)
 
     def leads_to_member(self, server: str, requests: int, is_redirected: bool) -> bool:
-        """Whether this server is a member, or may have passed these requests on to one."""
+        """Whether this server is a member, or may have passed these requests on to one, as a gateway or broker does."""
+        enough, until_ns = self._enough(requests / 2), self._end_ns + _LATE_NS
         # A gateway to which a target redirects would pass the request back to where the users began.
-        candidates = list(self.direct if is_redirected else self.members)
-        return bool(self.member_at(server)) or self._may_be_forwarded(server, requests, candidates)
-
-    def _may_be_forwarded(self, server: str, requests: int, members: Iterable[str]) -> bool:
-        """Whether a server outside the plan, such as a gateway or a broker, may have passed these requests on."""
-        start_ns, end_ns, *_ = self.period
-        enough = min(requests / 2, AMPLE_PER_S * (end_ns - start_ns) / NS_PER_S)
-        for name in members:
-            bursts = [one for one in self._unidentified(name) if start_ns < one.at_ns <= end_ns + LATE_NS]
-            segments, connections = sum(one.segments for one in bursts), sum(one.connections for one in bursts)
-            # The users' own short connections are among them.
-            if connections and segments * (connections - self.direct[name]) / connections >= enough:
+        for name in self._direct if is_redirected else self.members:
+            bursts = [burst for burst in self._bursts(name, [UNIDENTIFIED]) if self._start_ns < burst.at_ns <= until_ns]
+            of_users = self._direct[name] / max(1, sum(burst.connections for burst in bursts))
+            if sum(burst.segments for burst in bursts) * (1 - of_users) >= enough:
                 return True
-            if not (connections or self.direct[name]) and segments >= enough:
-                return True
-        fetched = (one for one in self.traffic.flows if one.caller in self.members and one.address == server)
-        return any(self._excess(flow.received, end_ns + LATE_NS) >= enough for flow in fetched)
-
-    def _matching(self, address: str) -> list[str]:
-        """The listening addresses that would take it, the most specific first."""
-        host, port = host_and_port(address)
-        if address.startswith(UNIX) or not port.isdecimal() or not self.is_local(address):
-            return [address]
-        host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
-        return [address_of(one, int(port)) for one in ((host, "::") if ":" in host else (host, "0.0.0.0", "::"))]
-
-    def _is_refused(self, address: str) -> bool:
-        """A client of `localhost` tries both address families, and a member may listen on only one."""
-        has_listener = any(one in self._by_address for one in self._matching(address))
-        return self.is_local(address) and host_and_port(address)[1] in self._ports and not has_listener
-
-    def _is_used_by_users(self, flow: Flow) -> bool:
-        start_ns, end_ns, *_ = self.period
-        after_setup_ns = start_ns + min(SETUP_NS, (end_ns - start_ns) // 2)
-        return self._segments([*flow.sent, *flow.received], after_setup_ns, end_ns) > 0
+        fetched = (flow.received for flow in self._flows if flow.caller in self.members and flow.address == server)
+        return bool(self._member_at(server)) or any(self._excess(bursts, until_ns) >= enough for bursts in fetched)
 
     def _follow(self) -> dict[str, Reached]:
-        reached = {name: self._from_outside(member) for name, member in self.members.items()}
-        while True:
-            before = dict(reached)
-            for name, member in self.members.items():
-                best = max((level for other, level in reached.items() if other != name), default=Reached.NO)
-                reached[name] = max(reached[name], min(best, self._from_any_member(member)))
-                for flow in self._incoming[name]:
-                    if flow.caller in reached:
-                        # A replica or a worker connects to where its work comes from.
-                        fed = self._level(flow.received, self.traffic.to_ns, STRAY_SEGMENTS)
-                        called = self._level(flow.sent, self.traffic.to_ns, 0)
-                        reached[name] = max(reached[name], min(reached[flow.caller], called))
-                        reached[flow.caller] = max(reached[flow.caller], min(reached[name], fed))
-            if reached == before:
-                return reached
+        """Spread the load from where it entered. A way carries no more of it than its source has."""
+        reached: dict[str, Reached] = {}
+        ways: list[tuple[str, str, Reached]] = []
+        whole, hit = (self._start_ns, self._traffic.to_ns), self._case.hit_members
+        clusters = {target.name for target in self._case.info.targets if target.cluster}
+        probed = clusters & {member.target for member in self.members.values() if member.name in hit}
+        for name, member in self.members.items():
+            until_ns = self._calm_until_ns if member.target in probed else self._end_ns + _LATE_NS
+            reached[name] = Reached.YES if self._direct[name] else self._from_outside(member, until_ns)
+            # Traffic without a known caller may come from any other member.
+            level = self._level(self._bursts(name, [UNIDENTIFIED]), self._start_ns, until_ns)
+            level = max(level, Reached.PERHAPS) if member.hidden or not member.addresses else level
+            ways += [(other, name, level) for other in self.members]
+            for flow in self._incoming[name]:
+                if flow.caller in self.members:
+                    ways.append((flow.caller, name, self._level(flow.sent, *whole, stray=0)))
+                    ways.append((name, flow.caller, self._level(flow.received, *whole)))  # to a replica or worker
+        for _ in self.members:
+            for source, name, level in ways:
+                reached[name] = max(reached[name], min(reached[source], level))
+        return reached
 
-    def _from_outside(self, member: Listener) -> Reached:
-        """What can be said without knowing about the other members."""
-        if self.direct[member.name]:
-            return Reached.YES
-        start_ns, end_ns, _, requests = self.period
+    def _from_outside(self, member: Listener, until_ns: int) -> Reached:
+        """Whether the load entered here unseen, as through a gateway or from a client outside Python."""
+        traffic, start_ns, calm_ns = self._traffic, self._start_ns, self._calm_until_ns
         # A member without a port may get its work in any way, such as through files.
-        unexplained = [LOAD, UNIDENTIFIED, *(name for name, one in self.members.items() if not one.addresses)]
-        flows = [flow for flow in self._incoming[member.name] if flow.caller in unexplained]
-        bursts = [burst for flow in flows for burst in (flow.sent or flow.received)]
-        until_ns = self._undisturbed_until_ns()
-        per_s = min(MIN_SHARE * requests * NS_PER_S / max(1, end_ns - start_ns), AMPLE_PER_S)
-        if self._excess(bursts, until_ns) > per_s * (until_ns - start_ns) / NS_PER_S:
-            return Reached.YES if self._level(bursts, until_ns, STRAY_SEGMENTS) == Reached.YES else Reached.PERHAPS
-        if self.traffic.unobserved or NOT_LOCAL in member.hidden or self.traffic.overflow_ns > start_ns:
+        strangers = [UNIDENTIFIED, *(name for name, other in self.members.items() if not other.addresses)]
+        bursts = self._bursts(member.name, [LOAD, *strangers])
+        calm_share = (calm_ns - start_ns) / max(1, self._end_ns - start_ns)
+        if self._excess(bursts, calm_ns) > self._enough(_MIN_SHARE * self._case.load_size) * calm_share:
+            return self._level(bursts, start_ns, calm_ns)
+        is_hidden = recorded.NOT_LOCAL in member.hidden or (recorded.BY_UDP in member.hidden and traffic.load_uses_udp)
+        if is_hidden or self.unobserved or traffic.overflow_ns > start_ns:
             return Reached.PERHAPS
-        if BY_UDP in member.hidden and self.traffic.load_uses_udp:
-            return Reached.PERHAPS
-        if self.elsewhere:
-            return Reached.NO
-        bursts = [burst for flow in flows if flow.caller != LOAD for burst in (flow.sent or flow.received)]
-        last_ns = until_ns if member.target in self._probed else end_ns
-        is_hidden = member.hidden or self._segments(bursts, start_ns + LATE_NS, min(last_ns, end_ns))
-        return Reached.PERHAPS if is_hidden or self._is_shared_with_reader(flows) else Reached.NO
+        # Less evidence will do if the users went nowhere else. A final read may have redated their connection's data.
+        seen = _segments(self._bursts(member.name, strangers), start_ns + _LATE_NS, min(until_ns, self._end_ns))
+        of_users = (flow for flow in self._incoming[member.name] if flow.caller == LOAD)
+        late = (burst for flow in of_users for burst in flow.sent if burst.at_ns > self._end_ns)
+        is_redated = any(burst.segments > _STRAY_SEGMENTS * max(1, burst.connections) for burst in late)
+        return Reached.PERHAPS if (member.hidden or seen or is_redated) and not self.elsewhere else Reached.NO
 
-    def _is_shared_with_reader(self, flows: Sequence[Flow]) -> bool:
-        """A final read hides when a connection was last used, if no dump was taken during the load."""
-        return any(
-            burst.at_ns > self.period.end_ns and burst.segments > STRAY_SEGMENTS * max(1, burst.connections)
-            for flow in flows
-            if flow.caller == LOAD
-            for burst in flow.sent
-        )
-
-    def _from_any_member(self, member: Listener) -> Reached:
-        """Traffic without a known caller may come from whichever other member was reached."""
-        until_ns = self._undisturbed_until_ns() if member.target in self._probed else self.period.end_ns + LATE_NS
-        level = self._level(self._unidentified(member.name), until_ns, STRAY_SEGMENTS)
-        return max(level, Reached.PERHAPS if member.hidden or not member.addresses else Reached.NO)
-
-    def _undisturbed_until_ns(self) -> int:
-        """The first fault, unless that leaves too little of the load."""
-        start_ns, end_ns, first_fault_ns, _ = self.period
-        return first_fault_ns if first_fault_ns - start_ns >= NS_PER_S else end_ns + LATE_NS
-
-    def _unidentified(self, name: str) -> list[Burst]:
-        flows = [flow for flow in self._incoming[name] if flow.caller == UNIDENTIFIED]
-        return [burst for flow in flows for burst in (flow.sent or flow.received)]
-
-    def _level(self, bursts: Sequence[Burst], until_ns: int, stray: int, from_ns: int | None = None) -> Reached:
-        """YES if the traffic rose with the load, PERHAPS if it only went on. By default from the start of the load."""
-        from_ns = self.period.start_ns if from_ns is None else from_ns
+    def _level(self, bursts: Sequence[Burst], from_ns: int, until_ns: int, stray: int = _STRAY_SEGMENTS) -> Reached:
+        """YES if the traffic rose above the idle traffic, PERHAPS if it only went on."""
         seen = sorted(burst for burst in bursts if from_ns < burst.at_ns <= until_ns)
-        segments = sum(burst.segments for burst in seen)
-        if segments > RISE * self._expected(bursts, until_ns - from_ns) + stray and not self._is_sparse(seen):
-            return Reached.YES
-        return Reached.PERHAPS if segments else Reached.NO
-
-    def _is_sparse(self, ordered: Sequence[Burst]) -> bool:
-        """Whether it may be a health check whose interval is longer than the time for which idle traffic was seen."""
-        times = [burst.at_ns for burst in ordered]
-        totals = [0, *accumulate(burst.segments for burst in ordered)]
+        times, totals = [burst.at_ns for burst in seen], [0, *accumulate(burst.segments for burst in seen)]
+        # Sparse traffic may be a health check whose interval is longer than the idle period.
         ends = (bisect_left(times, at_ns + self._idle_ns) for at_ns in times)
-        return all(totals[end] - totals[begin] <= STRAY_SEGMENTS for begin, end in enumerate(ends))
+        is_dense = any(totals[end] - totals[begin] > _STRAY_SEGMENTS for begin, end in enumerate(ends))
+        if is_dense and totals[-1] > _RISE * self._idle_segments(bursts, until_ns - from_ns) + stray:
+            return Reached.YES
+        return Reached.PERHAPS if totals[-1] else Reached.NO
 
     def _excess(self, bursts: Sequence[Burst], until_ns: int) -> float:
-        start_ns = self.period.start_ns
-        return self._segments(bursts, start_ns, until_ns) - self._expected(bursts, until_ns - start_ns)
+        return _segments(bursts, self._start_ns, until_ns) - self._idle_segments(bursts, until_ns - self._start_ns)
 
-    def _expected(self, bursts: Sequence[Burst], duration_ns: int) -> float:
-        """The segments in so much time at the idle rate."""
-        start_ns = self.period.start_ns
-        return self._segments(bursts, start_ns - self._idle_ns, start_ns) * duration_ns / self._idle_ns
+    def _idle_segments(self, bursts: Sequence[Burst], duration_ns: int) -> float:
+        return _segments(bursts, self._start_ns - self._idle_ns, self._start_ns) * duration_ns / self._idle_ns
 
-    @staticmethod
-    def _segments(bursts: Iterable[Burst], after_ns: int, until_ns: int) -> int:
-        return sum(burst.segments for burst in bursts if after_ns < burst.at_ns <= until_ns)
+    def _enough(self, requests: float) -> float:
+        """How many segments must be seen during the load to account for so many requests."""
+        return min(requests, _AMPLE_PER_S * (self._end_ns - self._start_ns) / NS_PER_S)
+
+    def _bursts(self, name: str, callers: Collection[str] | None = None) -> list[Burst]:
+        flows = (flow for flow in self._incoming[name] if callers is None or flow.caller in callers)
+        return [burst for flow in flows for burst in (flow.sent or flow.received)]
+
+    def _member_at(self, address: str) -> str | None:
+        """Return the member that gets connections to this address; "" for another program, None if unknown."""
+        host, port = host_and_port(address)
+        if address.startswith(recorded.UNIX) or not port.isdecimal() or not self._is_local(address):
+            return self._by_address.get(address)
+        host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
+        hosts = (host, "::") if ":" in host else (host, "0.0.0.0", "::")
+        names = (self._by_address.get(recorded.address_of(bound, int(port))) for bound in hosts)
+        return next((name for name in names if name is not None), None)
+
+    def _is_local(self, address: str) -> bool:
+        host = host_and_port(address)[0]
+        return address.startswith(recorded.UNIX) or recorded.is_loopback_host(host) or host in self._traffic.local_hosts
+
+    def _without_commands(self, flow: Flow) -> Flow:
+        """A smoke test or migration is no load, and a service may pass its requests on."""
+        sent, received = (
+            [burst for burst in bursts if not any(begin <= burst.at_ns <= end for begin, end in self._commands)]
+            for bursts in (flow.sent, flow.received)
+        )
+        return Flow(flow.caller, flow.address, sent, received)
+
+    def _commands_fill(self, from_ns: int, to_ns: int) -> bool:
+        """Whether the plan's commands leave less than a second of this period to observe the load in."""
+        taken_ns = sum(max(0, min(end, to_ns) - max(begin, from_ns)) for begin, end in self._commands)
+        return taken_ns > 0 and to_ns - from_ns - taken_ns < NS_PER_S
+
+
+def _segments(bursts: Iterable[Burst], after_ns: int, until_ns: int) -> int:
+    return sum(burst.segments for burst in bursts if after_ns < burst.at_ns <= until_ns)
+
+
+def _commands_of(fault: FaultRecord, end_ns: int) -> Iterator[Period]:
+    """Yield the periods in which a fault ran a command. One that did not end lasts until `end_ns`."""
+    if fault.deploy and (migration := fault.deploy.phase(MIGRATION)):
+        yield migration.from_ns, migration.to_ns or end_ns
+    if fault.kind == "command" and fault.chosen:
+        begin_ns, healed_ns, quiet_s = fault.requested_ns, fault.healed_ns or end_ns, fault.figures.get(QUIET_FROM_S)
+        yield begin_ns, healed_ns if quiet_s is None else begin_ns + int(quiet_s * NS_PER_S)
+        if (until_s := fault.figures.get(QUIET_UNTIL_S)) is not None:
+            yield begin_ns + int(until_s * NS_PER_S), healed_ns

@@ -6,10 +6,8 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.availability.entrances import balanced_with_others
-from swarmproof.judge.checks.availability.load_path import reach_of
-from swarmproof.judge.traffic.command_traffic import CommandPeriods
-from swarmproof.judge.traffic.reach import LATE_NS, Reached
+from swarmproof.judge.checks.availability.targets import shared_targets
+from swarmproof.judge.traffic.reach import Reach, Reached
 from swarmproof.records.run.deploys import MIGRATION, Deploy, Period
 from swarmproof.records.run.faults import FaultRecord
 
@@ -20,8 +18,6 @@ _MIN_FAILURES: Final = 3
 #: A version must have had an outage for so many whole seconds before it was replaced, which causes outages too.
 _LAST_SECONDS: Final = 2
 _NAMES_SHOWN: Final = 3
-#: A flow with more bursts may have been merged, and a busy port is only sampled, so a short period may seem silent.
-_EXACT_BURSTS, _BUSY_CONNECTIONS = 400, 50
 _ONLY_IDLE: Final = "its traffic could not be told from idle traffic, such as health checks"
 
 
@@ -52,7 +48,7 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     if period[1] < load_end_ns and (down := _names_down_at_end(case, fault, period)):
         return Coverage(f"deployed a version in which {name_some(down, _NAMES_SHOWN)} had an outage until its end")
     # Connections that move to the other pods during the rollout stay there.
-    if deploy.changes and (why := balanced_with_others(case).get(deploy.service)):
+    if deploy.changes and (why := shared_targets(case).get(deploy.service)):
         return Coverage(f"may not have tested the new version: {why}")
     level, is_certain = _traffic_of_new(case, fault, deploy, end_ns) if deploy.changes else (Reached.YES, True)
     if is_certain and level == Reached.NO:
@@ -119,31 +115,12 @@ def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[s
 
 def _traffic_of_new(case: Case, fault: FaultRecord, deploy: Deploy, end_ns: int) -> tuple[Reached, bool]:
     """What was sent to the instances while they ran the new version, and whether they can have had no other load."""
-    reach = reach_of(case)
-    if reach is None or reach.traffic.unobserved:
+    if not (case.traffic and case.load_size) or (reach := Reach(case, case.traffic)).unobserved:
         return Reached.NO, False
-    members = {name: one for name, one in reach.members.items() if one.target == deploy.service}
-    commands = CommandPeriods(case.faults, reach.traffic.to_ns)
-    # A worker is sent nothing. The traffic of commands shows a server too.
-    flows = case.traffic.flows if case.traffic else []
-    is_server = any(flow.sent and reach.member_at(flow.address) in members for flow in flows)
-    best, is_certain = Reached.NO, reach.traffic.overflow_ns < fault.requested_ns and is_server
-    for run in (one for one in deploy.instances if one.is_new and one.name in fault.members):
-        if run.name not in members:
-            is_certain = False
-            continue
-        period = run.from_ns + LATE_NS, run.to_ns or end_ns + LATE_NS
-        level = reach.during(run.name, *period)
-        best = max(best, level)
-        if members[run.name].hidden or commands.cover(run.from_ns, run.to_ns or end_ns):
-            is_certain = False
-        # The users' short connections have no known caller, and a worker may have a port for health checks.
-        if level == Reached.PERHAPS and (reach.direct[run.name] or reach.may_fetch_work(run.name, *period)):
-            is_certain = False
-        for bursts in reach.sent_to(run.name):
-            is_sampled = len(bursts) > _EXACT_BURSTS or any(one.connections > _BUSY_CONNECTIONS for one in bursts)
-            is_certain &= not (is_sampled and bursts[-1].at_ns > run.from_ns)
-    return best, is_certain
+    runs = [run for run in deploy.instances if run.is_new and run.name in fault.members]
+    seen = [reach.during(run.name, run.from_ns, run.to_ns, end_ns) for run in runs if run.name in reach.members]
+    is_whole = case.traffic.overflow_ns < fault.requested_ns and sum(is_exact for _, is_exact in seen) == len(runs)
+    return max((level for level, _ in seen), default=Reached.NO), is_whole and reach.is_server(deploy.service)
 
 
 def _doubts(case: Case, fault: FaultRecord, deploy: Deploy, period: Period, level: Reached) -> list[str]:

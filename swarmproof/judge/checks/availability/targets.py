@@ -1,31 +1,24 @@
-"""The targets check: the load reached the plan's targets, so that the other checks are about them."""
+"""The targets check: the load reached the plan's targets, so that the other checks are about them.
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
-from typing import Any, Final
+Local processes are judged by their traffic, and pods by the addresses that the users connected to.
+"""
 
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from swarmproof.core.listing import name_some
 from swarmproof.core.redaction import redact
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.availability import entrances
-from swarmproof.judge.checks.availability.load_path import hit_members, period_of, reach_of, writes_elsewhere
 from swarmproof.judge.traffic import idle_pods
 from swarmproof.judge.traffic.reach import Reach, Reached
-from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined
+from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.records.measurements.evidence import OTHERS, REDIRECTED
+from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.run_info import TargetInfo
-from swarmproof.records.run.traffic import (
-    BY_OTHER_PROCESS,
-    BY_UDP,
-    BY_UNIX_SOCKET,
-    NOT_LOCAL,
-    UNIX,
-    Traffic,
-    host_and_port,
-)
+from swarmproof.records.run.traffic import BY_OTHER_PROCESS, BY_UDP, BY_UNIX_SOCKET, NOT_LOCAL, UNIX
 
 NAME: Final = "targets"
-#: Addresses in one sentence; the evidence has all.
-SHOWN: Final = 3
-_UNOBSERVED: Final = (NOT_APPLICABLE, "the way of the load could not be observed")
 
 _WHY_HIDDEN: Final = {
     NOT_LOCAL: "it is not a process on this machine",
@@ -35,132 +28,158 @@ _WHY_HIDDEN: Final = {
 }
 
 
+@dataclass(slots=True)
+class _Findings:
+    targets: dict[str, Reached] = field(default_factory=dict)
+    #: Why the run says too little about the targets.
+    gaps: list[str] = field(default_factory=list)
+    not_checked: list[str] = field(default_factory=list)
+    #: The users' destinations outside the plan, and a clause for each one of the targets.
+    elsewhere: list[str] = field(default_factory=list)
+    outside_calls: list[str] = field(default_factory=list)
+
+    def named(self, level: Reached) -> list[str]:
+        return [name for name, found in self.targets.items() if found == level]
+
+
 def check(case: Case) -> Check | None:
-    found, period = _check_targets(case), period_of(case)
-    if period is None or all(one.uneven_load is None for one in case.info.targets):
-        return found
-    info, shared = case.info, entrances.balanced_with_others(case)
-    if not (doubts := list(dict.fromkeys(idle_pods.doubts(info.targets, case.impacts, info.load.users, shared)))):
-        return found
-    found = found or Check(NAME, *_UNOBSERVED, {}, examined=Examined(period.requests, "requests"))
-    found = replace(found, not_checked=(*found.not_checked, *(one.sentence for one in doubts if not one.is_gap)))
-    gaps = [*([found.reason] if found.verdict == UNKNOWN else []), *(one.sentence for one in doubts if one.is_gap)]
-    return replace(found, verdict=UNKNOWN, reason="; ".join(gaps)) if gaps else found
-
-
-def _check_targets(case: Case) -> Check | None:
-    local, period = _check_traffic(case), period_of(case)
-    if period is None or case.latency is None or (found := entrances.examine(case, case.latency.evidence)) is None:
-        return local
-    if local is None:
-        verdict, reason = (VALID, f"the load reached {_listed(found.reached)}") if found.reached else _UNOBSERVED
-        if found.undecided and not found.reached:
-            verdict, reason = VALID, f"the load went to a shared address of {_listed(found.undecided)}"
-        evidence = {"reached": found.reached, "undecided": found.undecided, "other_destinations": found.elsewhere}
-        local = Check(NAME, verdict, reason, evidence, examined=Examined(period.requests, "requests"))
-    local = replace(local, not_checked=tuple(dict.fromkeys([*local.not_checked, *found.not_checked])))
-    gaps = [*([local.reason] if local.verdict == UNKNOWN else []), *found.gaps]
-    return replace(local, verdict=UNKNOWN, reason="; ".join(gaps)) if gaps else local
-
-
-def _check_traffic(case: Case) -> Check | None:
-    """From the socket tables of this machine."""
-    reach = reach_of(case)
-    if reach is None or case.latency is None:
+    """Return None if nothing was observed, or if other checks report that there was no whole load."""
+    if case.latency is None or not case.load_size:
         return None
-    traffic, period, recorded = reach.traffic, reach.period, case.latency.evidence
-    target_of = {member.name: member.target for member in traffic.members}
-    hit = hit_members(case) & target_of.keys()
-    hit_targets = {target_of[name] for name in hit}
-    targets = {member.target: Reached.NO for member in traffic.members}
-    for name, level in reach.reached.items():
-        targets[reach.members[name].target] = max(targets[reach.members[name].target], level)
-    loaded = [name for name, level in targets.items() if level == Reached.YES]
-    listening = {member.target for member in traffic.members if member.addresses}
-    missed = [name for name, level in targets.items() if level == Reached.NO and name in listening]
-    is_all_missed = max(targets.values(), default=Reached.NO) == Reached.NO
-    accused = [name for name in missed if is_all_missed or name in hit_targets]
-    # A container's published ports may have other numbers for the users than the plan knows.
-    knows_addresses = not any(NOT_LOCAL in member.hidden for member in traffic.members)
-    elsewhere = reach.elsewhere if knows_addresses else []
+    found, info, shared = _Findings(), case.info, shared_targets(case)
+    if case.traffic:
+        _examine_processes(case, case.latency, Reach(case, case.traffic), found)
+    if pods := [target for target in info.targets if target.entrances is not None]:
+        _examine_pods(case, case.latency, pods, found)
+    if found.gaps and (found.elsewhere or found.outside_calls):
+        of_users = [f"the users connected to {_addresses(found.elsewhere)}"] if found.elsewhere else []
+        found.gaps[0] += f": {name_some(of_users + found.outside_calls)}, outside the plan"
+    elif found.elsewhere:
+        found.not_checked.append(f"what the users sent to {_addresses(found.elsewhere)}, outside the plan")
+    balanced = {name: why for name, why in shared.items() if why}
+    for doubt in dict.fromkeys(idle_pods.doubts(info.targets, case.impacts, info.load.users, balanced)):
+        (found.gaps if doubt.is_gap else found.not_checked).append(doubt.sentence)
 
-    gaps = []
-    if accused:
-        faults = "" if is_all_missed else f", so {'its' if len(accused) == 1 else 'their'} faults prove nothing"
-        gaps.append(f"{_listed(accused)} received none of the load{faults}{_instead(reach, elsewhere)}")
-    elif knows_addresses and not traffic.unobserved and listening:
-        successes = case.latency.outcomes()[0]
-        for name in sorted(hit_targets):
-            members = [one for one in reach.direct if reach.direct[one] and target_of[one] == name]
-            if members and all(reach.got_only_strays(one, successes // len(members)) for one in members):
-                gaps.append(f"{name} received almost none of the load{_instead(reach, elsewhere)}")
-        gaps += writes_elsewhere(recorded, reach.leads_to_member, _listed)
-        if not gaps and recorded.acknowledged_by and (apart := _unconnected(case.info.targets, targets, missed)):
-            gaps.append(
-                f"{_listed(apart)} received none of the load, and no loaded target refers to it, so the checked writes "
-                f"may have gone to another server{_instead(reach, elsewhere)}"
-            )
-
-    not_checked = [f"{name}: it received none of the load" for name in missed if name not in accused]
-    for name, level in targets.items():
-        if level == Reached.PERHAPS and name in listening and (name in hit_targets or not loaded):
-            not_checked.append(f"whether {name} received any of the load: {_why_unknown(traffic, name)}")
-    if not listening and hit:
-        not_checked.append(f"whether {_listed(sorted(hit_targets))} received any of the load: no target has a port")
-    idle = [name for name in sorted(hit) if reach.reached[name] == Reached.NO and reach.members[name].target in loaded]
-    not_checked += [f"{name} under load: only other instances of {reach.members[name].target} had any" for name in idle]
-    for name in sorted(hit):
-        if reach.reached[name] == Reached.PERHAPS and target_of[name] in loaded:
-            not_checked.append(f"whether {name} received any of the load: {_why_unknown(traffic, target_of[name])}")
-    if elsewhere and not gaps:
-        not_checked.append(f"what the users sent to {_listed(elsewhere, SHOWN)}, outside the plan")
-
-    evidence: dict[str, Any] = {
-        "reached": loaded,
-        "unreached": missed,
-        "undecided": [name for name in targets if name not in (*loaded, *missed)],
-        "other_destinations": [redact(address) for address in elsewhere],
-    }
-    if gaps:
-        verdict, reason = UNKNOWN, "; ".join(gaps)
-    elif loaded:
-        verdict, reason = VALID, f"the load reached {_listed(loaded)}"
+    if found.gaps:
+        verdict, reason = UNKNOWN, "; ".join(found.gaps)
+    elif loaded := found.named(Reached.YES):
+        verdict, reason = VALID, f"the load reached {', '.join(loaded)}"
+    elif shared:
+        verdict, reason = VALID, f"the load went to a shared address of {', '.join(shared)}"
+    elif case.traffic or pods or found.not_checked:
+        verdict, reason = NOT_APPLICABLE, "the way of the load could not be observed"
     else:
-        verdict, reason = _UNOBSERVED
-    examined = Examined(period.requests, "requests")
-    return Check(
-        NAME, verdict, redact(reason), evidence, examined=examined, not_checked=tuple(map(redact, not_checked))
-    )
+        return None
+    evidence = {
+        "reached": found.named(Reached.YES),
+        "unreached": found.named(Reached.NO),
+        "undecided": found.named(Reached.PERHAPS),
+        "other_destinations": list(map(redact, found.elsewhere)),
+    }
+    examined, not_checked = Examined(case.load_size, "requests"), tuple(map(redact, dict.fromkeys(found.not_checked)))
+    return Check(NAME, verdict, redact(reason), evidence, examined=examined, not_checked=not_checked)
 
 
-def _unconnected(described: Sequence[TargetInfo], targets: Mapping[str, Reached], missed: Sequence[str]) -> list[str]:
+def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _Findings) -> None:
+    members, levels = reach.members.values(), found.targets
+    for member in members:
+        levels[member.target] = max(levels.get(member.target, Reached.NO), reach.reached[member.name])
+    listening = {member.target for member in members if member.addresses}
+    hit = sorted({member.target for member in members if member.name in case.hit_members})
+    missed = [name for name in found.named(Reached.NO) if name in listening]
+    # A container's published ports may have other numbers for the users than the plan knows.
+    knows_addresses = not any(NOT_LOCAL in member.hidden for member in members)
+    found.elsewhere = reach.elsewhere if knows_addresses else []
+    found.outside_calls = [f"{flow.caller} sent data to {flow.address}" for flow in reach.outside_calls()]
+
+    if needed := [name for name in missed if name in hit or not any(levels.values())]:
+        found.gaps.append(f"{', '.join(needed)} received none of the load")
+    elif knows_addresses and listening and not reach.unobserved:
+        strayed = (name for name in hit if reach.got_only_strays(name, latency.outcomes()[OK]))
+        found.gaps += [f"{name} received almost none of the load" for name in strayed]
+        found.gaps += _writes_elsewhere(latency, reach.leads_to_member)
+        if latency.evidence.acknowledged_by and (needed := _unconnected(case.info.targets, levels, missed)):
+            doubt = "and no loaded target refers to it, so the checked writes may have gone to another server"
+            found.gaps.append(f"{', '.join(needed)} received none of the load, {doubt}")
+
+    found.not_checked += [f"{name}: it received none of the load" for name in missed if name not in needed]
+    for member in members:
+        level, is_loaded = reach.reached[member.name], levels[member.target] == Reached.YES
+        matters = member.name in case.hit_members or (member.addresses and not found.named(Reached.YES))
+        is_worker = listening and member.target not in listening and not is_loaded
+        if not matters or is_worker or level == Reached.YES or member.target in missed:
+            continue
+        if is_loaded and level == Reached.NO:
+            found.not_checked.append(f"{member.name} under load: only other instances of {member.target} had any")
+        else:
+            reasons = [reach.unobserved, *map(_WHY_HIDDEN.get, member.hidden), "" if listening else "it has no port"]
+            why = next(filter(None, reasons), "its traffic could not be told from idle traffic")
+            name = member.name if is_loaded else member.target
+            found.not_checked.append(f"whether {name} received any of the load: {why}")
+    levels |= {name: Reached.PERHAPS for name in found.named(Reached.NO) if name not in listening}
+
+
+def _unconnected(described: Sequence[TargetInfo], levels: Mapping[str, Reached], missed: Sequence[str]) -> list[str]:
     """The missed targets that no references join to a loaded one, as when a proxy names another server."""
-    connected = {name for name, level in targets.items() if level != Reached.NO}
-    connected |= {one.name for one in described if one.in_load_env}
+    connected = {name for name, level in levels.items() if level != Reached.NO}
+    connected |= {target.name for target in described if target.in_load_env}
     for _ in described:
-        for one in described:
-            if connected & (group := {one.name, *one.depends_on}):
+        for target in described:
+            if connected & (group := {target.name, *target.depends_on}):
                 connected |= group
     return [name for name in missed if name not in connected]
 
 
-def _instead(reach: Reach, elsewhere: Sequence[str]) -> str:
-    """Where the load went, as far as that is known."""
-    parts = [f"the users connected to {_listed(elsewhere, SHOWN)}"] if elsewhere else []
-    parts += [f"{name} sent data to {address}" for name, address in reach.outside_calls()[:SHOWN]]
-    return f": {' and '.join(parts)}, outside the plan" if parts else ""
+def _examine_pods(case: Case, latency: LatencyStore, pods: Sequence[TargetInfo], found: _Findings) -> None:
+    """The workloads of a namespace call each other, so an entrance of one serves all."""
+    used, shared = [address for address, _ in case.destinations.most_common()], shared_targets(case)
+    hit = {target.name for target in pods if any(member.name in case.hit_members for member in target.members)}
+    entered = [target.name for target in pods if any(_leads_to([target], address) for address in used)]
+    found.targets |= {name: Reached.PERHAPS if name in shared else Reached.YES for name in entered}
+    others = [target for target in case.info.targets if target.members and target.entrances is None]
+    called = {name for target in others for name in target.depends_on}
+    why = "calls between services are not observed" if used else "the users' connections could not be observed"
+    for owners in dict.fromkeys(tuple(target.depends_on) for target in pods):
+        names = [target.name for target in pods if tuple(target.depends_on) == owners]
+        is_missed = used and set(entered).isdisjoint(names) and called.isdisjoint([*names, *owners])
+        if is_missed and (hit.intersection(names) or not (others or entered)):
+            found.gaps.append(f"{', '.join(names)} received none of the load")
+            continue
+        for name in names:
+            if name in shared or (name in hit and name not in entered) or not used:
+                because = shared.get(name, why) or "the users' address also leads to other workloads"
+                found.not_checked.append(f"whether {name} received any of the load: {because}")
+    if not others:
+        found.elsewhere = [address for address in used if not _leads_to(pods, address)]
+        found.gaps += _writes_elsewhere(latency, lambda server, *_: _leads_to(pods, server))
 
 
-def _why_unknown(traffic: Traffic, target: str) -> str:
-    hidden = {way for member in traffic.members if member.target == target for way in member.hidden}
-    reasons = [traffic.unobserved, *(why for way, why in _WHY_HIDDEN.items() if way in hidden)]
-    return next(filter(None, reasons), "its traffic could not be told from idle traffic")
+def shared_targets(case: Case) -> dict[str, str]:
+    """Return the workloads whose used entrances all lead elsewhere too, with a clause if a Service has other pods."""
+    found, targets = {}, case.info.targets
+    for target in targets:
+        others = [other for other in targets if other is not target]
+        used = [address for address, _ in case.destinations.most_common() if _leads_to([target], address)]
+        if used and all(address in target.shared_entrances or _leads_to(others, address) for address in used):
+            found[target.name] = next(filter(None, map(target.shared_entrances.get, used)), "")
+    return found
 
 
-def _listed(names: Iterable[str], at_most: int | None = None) -> str:
+def _leads_to(targets: Sequence[TargetInfo], address: str) -> bool:
+    spellings = {address, f"{address.rpartition(':')[0]}:*"}
+    return any(not spellings.isdisjoint(target.entrances or ()) for target in targets)
+
+
+def _writes_elsewhere(latency: LatencyStore, leads_to_plan: Callable[[str, int, bool], bool]) -> Iterator[str]:
+    """`leads_to_plan` gets a server, how many of a ledger's writes it acknowledged, and whether after a redirect."""
+    for key, count in latency.evidence.acknowledged_by.most_common():
+        servers, is_redirected = [word for word in key.split() if word != REDIRECTED], REDIRECTED in key.split()
+        if key != OTHERS and servers and not any(leads_to_plan(server, count, is_redirected) for server in servers):
+            how = " after a redirect" if is_redirected else ""
+            yield f"{plural(count, 'checked write')} went to {_addresses(servers)}{how}, and to no target"
+
+
+def _addresses(addresses: Sequence[str]) -> str:
     """A client of `localhost` tries ::1 too, which is left out beside 127.0.0.1."""
-    names = list(names)
-    names = [one for one in names if not one.startswith("[::1]") or f"127.0.0.1:{host_and_port(one)[1]}" not in names]
-    shown = [one.removeprefix(UNIX) for one in names[:at_most]]
-    shown += [f"{len(names) - len(shown)} more"] if len(names) > len(shown) else []
-    return " and ".join([", ".join(shown[:-1]), shown[-1]]) if len(shown) > 1 else "".join(shown)
+    twins = {address.replace("127.0.0.1:", "[::1]:") for address in addresses if address.startswith("127.0.0.1:")}
+    return name_some([address.removeprefix(UNIX) for address in addresses if address not in twins])

@@ -1,0 +1,69 @@
+"""The check `targets` on recorded traffic and addresses. tests/running/reach has the same in whole runs."""
+
+import pytest
+
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability import targets
+from swarmproof.judge.history import read_history
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.run.traffic import BY_UNIX_SOCKET, UNIDENTIFIED, Burst, Flow, Listener, Traffic
+from tests.judge.checks.test_deploys import START, a_fault, at
+
+FRONT, APP, OUTSIDE = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:9"
+BUSY = [Burst(at(second + 0.5), 10, 10) for second in range(10)]
+STEADY = [Burst(at(second + 0.5), 10, 10) for second in range(-5, 10)]
+
+
+def case_of(used, acknowledging, described):
+    """The users send 100 requests to these addresses, and do not notice the kill of `app`."""
+    recorder, store = LatencyRecorder(), LatencyStore(None, START, at(10))
+    for tenth in range(100):
+        recorder.record("GET /", at(tenth / 10), at(tenth / 10), at(tenth / 10 + 0.001))
+    store.add(recorder.take())
+    store.evidence.destinations.update(used)
+    store.evidence.acknowledged_by.update(dict.fromkeys(acknowledging, 100))
+    facts = {"targets": list(described), "load": {"users": 2, "start_ns": START, "end_ns": at(10)}}
+    return Case(read_history(()), latency=store, faults=[a_fault("kill", "app", 4, 5)], facts=facts)
+
+
+@pytest.mark.parametrize(
+    ("used", "flows", "more", "verdict", "app"),
+    [
+        pytest.param([FRONT], [Flow("front", APP, BUSY)], {}, "valid", "reached", id="a cache"),
+        pytest.param([FRONT], [Flow("app", FRONT, [], BUSY)], {}, "valid", "reached", id="a replica"),
+        pytest.param([FRONT], [Flow("front", OUTSIDE, BUSY)], {}, "unknown", "unreached", id="a wrong upstream"),
+        pytest.param([FRONT], [Flow("front", APP, STEADY)], {}, "valid", "undecided", id="no rise"),
+        pytest.param([FRONT], [], {"hidden": [BY_UNIX_SOCKET]}, "valid", "undecided", id="a Unix socket"),
+        pytest.param([OUTSIDE], [Flow(UNIDENTIFIED, APP, STEADY)], {}, "unknown", "unreached", id="health checks"),
+        pytest.param([OUTSIDE], [Flow(UNIDENTIFIED, APP, BUSY)], {"by": [OUTSIDE]}, "valid", "reached", id="a gateway"),
+        pytest.param([FRONT], [Flow("front", APP, BUSY)], {"by": [OUTSIDE]}, "unknown", "reached", id="stray writes"),
+        pytest.param([APP, OUTSIDE], [], {}, "unknown", "reached", id="only a login"),
+    ],
+)
+def test_the_traffic_shows_whether_a_killed_process_had_load(used, flows, more, verdict, app):
+    case = case_of(used, more.get("by", ()), [{"name": "front", "depends_on": ["app"]}])
+    members = [Listener("front", "front", [FRONT]), Listener("app", "app", [APP], more.get("hidden", []))]
+    case.traffic = Traffic(at(-5), at(11), members, flows)
+    found = targets.check(case)
+    assert (found.verdict, "app" in found.evidence[app]) == (verdict, True)
+
+
+@pytest.mark.parametrize(
+    ("used", "acknowledging", "verdict", "reached", "omissions"),
+    [
+        ([APP], [APP], "valid", ["app"], 0),
+        ([FRONT], [], "valid", ["front"], 1),
+        ([APP, OUTSIDE], [APP], "valid", ["app"], 1),
+        ([APP, OUTSIDE], [OUTSIDE], "unknown", ["app"], 0),
+        ([OUTSIDE], [], "unknown", [], 0),
+        ([], [], "not applicable", [], 2),
+    ],
+)
+def test_an_entrance_of_one_workload_serves_its_namespace(used, acknowledging, verdict, reached, omissions):
+    described = [
+        {"name": name, "kind": "kubernetes", "members": [{"name": name}], "entrances": [address], "depends_on": ["ns"]}
+        for name, address in (("front", FRONT), ("app", APP))
+    ]
+    found = targets.check(case_of(used, acknowledging, described))
+    assert (found.verdict, found.evidence["reached"], len(found.not_checked)) == (verdict, reached, omissions)
+    assert found.evidence["other_destinations"] == [OUTSIDE] * (OUTSIDE in used)
