@@ -71,7 +71,7 @@ MOVED = {
     "swarmproof.judge._command_traffic": "swarmproof.judge.traffic.reach",
     "swarmproof.judge._idle_pods": "swarmproof.judge.traffic.idle_pods",
     "swarmproof.judge._older_data": "swarmproof.judge.data.older_data",
-    "swarmproof.judge._older_objects": "swarmproof.judge.data.older_objects",
+    "swarmproof.judge._older_objects": "swarmproof.judge.data.older_data",
     "swarmproof.judge._overwritten_writes": "swarmproof.judge.data.overwritten_writes",
     "swarmproof.judge._reach": "swarmproof.judge.traffic.reach",
     "swarmproof.judge._rules": "swarmproof.judge.observations.rules",

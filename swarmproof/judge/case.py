@@ -11,8 +11,7 @@ import numpy as np
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, Claim, claim_in, stated_in
 from swarmproof.judge.data.lost_writes import lost_writes
-from swarmproof.judge.data.older_data import keys_with_older_data
-from swarmproof.judge.data.older_objects import objects_with_older_data
+from swarmproof.judge.data.older_data import older_data
 from swarmproof.judge.data.shared_keys import SharedKeys, shared_keys
 from swarmproof.judge.data.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.history import NEVER, NONE, Bools, History, Ints, Value, read_history, same
@@ -139,7 +138,7 @@ class Case:
             claim=claim,
             run=run,
         )
-        _ = case.traffic, case.observations, case.older_keys  # any damage must be known before the first check
+        _ = case.traffic, case.observations, case._clusters  # any damage must be known before the first check
         if needs_cross_check(run, info):
             cross_check(run, info, latency)
             case._compare_with_stored_verdict(run)
@@ -260,14 +259,9 @@ class Case:
         return sum(self.latency.outcomes()[:3]) or self.operations
 
     @cached_property
-    def older_keys(self) -> list[str]:
-        """The keys that the script named itself on an existing store, and that seem to have held data already."""
-        return keys_with_older_data(self.history, [cluster.mark for cluster in self._clusters])
-
-    @cached_property
-    def older_objects(self) -> dict[str, list[str]]:
-        """The same for queues, sets and counters, by workload."""
-        return objects_with_older_data(self.events.others, [cluster.mark for cluster in self._clusters])
+    def older_data(self) -> dict[str, list[str]]:
+        """By workload, the names that the script chose on an existing store, and that seem to have held data."""
+        return older_data(self.history, self.events.others, [cluster.mark for cluster in self._clusters])
 
     @cached_property
     def shared_keys(self) -> dict[str, SharedKeys]:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.claims import LINEARIZABLE, claim_in, stated_in
+from swarmproof.judge.claims import KEYS, LINEARIZABLE, claim_in, stated_in
 from swarmproof.judge.foreign import own
 from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
@@ -50,10 +50,10 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
     header["checks"] = [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE]
     if LEDGER in case.workloads:
         header["fault_periods"] = case.fault_periods
-    if case.older_keys:
-        header["keys_with_older_data"] = case.older_keys
-    if case.older_objects:
-        header["objects_with_older_data"] = case.older_objects
+    if keys := case.older_data.get(KEYS):
+        header["keys_with_older_data"] = keys
+    if objects := {workload: names for workload, names in case.older_data.items() if workload != KEYS}:
+        header["objects_with_older_data"] = objects
     operations = user_operations(run)
     is_earlier = case.info.is_before_stated_claims
     if is_earlier and len(case.history):
@@ -75,10 +75,8 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
     try:
         recorded = [Check.from_result(one) for one in header.get("checks", ())]
         periods = [FaultPeriod(*one) for one in header.get("fault_periods", ())]
-        older_keys = [str(key) for key in header.get("keys_with_older_data", ())]
-        objects = {
-            kind: list(map(str, names)) for kind, names in dict(header.get("objects_with_older_data", ())).items()
-        }
+        older = dict(header.get("objects_with_older_data", ())) | {KEYS: header.get("keys_with_older_data", ())}
+        older = {workload: list(map(str, names)) for workload, names in older.items()}
     except (KeyError, TypeError, ValueError) as error:
         raise HistoryError(f"{path}:1: the checks of the run cannot be read: {error!r}") from error
     operations = read_jsonl(path)
@@ -91,7 +89,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
         except (HistoryError, OSError, TypeError, LookupError, OverflowError) as error:
             raise HistoryError(f"{path}: {error}") from error
     case = Case(history, facts=header, events=events, unsalvaged=operations.unsalvaged_workers, claim=claims)
-    case.fault_periods, case.older_keys, case.older_objects = periods, older_keys, objects
+    case.fault_periods, case.older_data = periods, older
     if (written := case.info.operations) is not None and case.operations < written:
         raise HistoryError(
             f"{path}: it has only {case.operations} of the run's {plural(written, 'operation')}; "

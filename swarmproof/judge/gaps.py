@@ -6,12 +6,12 @@ can explain an outage. A violation that the missing records might explain is the
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS
+from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.histories.ledgers import LEDGER
@@ -36,7 +36,6 @@ _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
 }
-_KEYS_NAMED: Final = 3
 _REPLIES: Final = ("violations", "latency")
 
 #: Evidence that reports show as proven. An undecided check drops the former, and has None for the latter.
@@ -48,11 +47,8 @@ _EDIT_COUNTS: Final = frozenset({"lost_edits", "came_back", "wrong_contents", "r
 def softened(check: Check, case: Case) -> Check:
     """Return a check of keys or of the run as far as the records support it."""
     if check.name in _OF_HISTORY:
-        for unchecked in uncheckable_keys(case, KEYS):
-            check = _without_keys(check, unchecked)
-        return with_damaged_history(
-            unproven(unless_reply_was_replaced(check, case), case.unsalvaged_workers), case.damage
-        )
+        check = unless_reply_was_replaced(without_uncheckable(check, case, KEYS, _without_keys), case)
+        return with_damaged_history(unproven(check, case.unsalvaged_workers), case.damage)
     if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)):
         return without_verdict(check)
     if check.name == "protocol" and _affects(case.damage, _REPLIES):
@@ -79,75 +75,48 @@ def unproven(check: Check, lost: Sequence[str]) -> Check:
     return replace(check, verdict=UNKNOWN, reason=reason, evidence=evidence)
 
 
-class _Uncheckable(NamedTuple):
-    """Keys with writes that their workload's history lacks, so that they prove no violation."""
+def without_uncheckable(
+    check: Check, case: Case, workload: str, rest_of: Callable[[Check, Collection[str]], Check | None]
+) -> Check:
+    """A name proves no violation if an earlier run, another program or another workload wrote it too.
 
-    names: Sequence[str]
-    #: What follows their names in the reason, and the field of the evidence that counts them.
-    why: str
-    field: str
-    #: Whether they also rule out "valid".
-    is_certain: bool = False
-
-    def reason(self, names: Sequence[str]) -> str:
-        return f"{name_some(names, _KEYS_NAMED)} {self.why}"
-
-
-def uncheckable_keys(case: Case, workload: str) -> list[_Uncheckable]:
-    """Those that an earlier run or another program wrote, and those that another workload of this run writes."""
-    found = []
-    if older := case.older_keys if workload == KEYS else case.older_objects.get(workload):
-        why = "may have held data before this run, and cannot be checked; begin the script's keys with self.keys.prefix"
-        found.append(_Uncheckable(older, why, "keys_with_older_data"))
-    if shared := case.shared_keys.get(workload):
-        why = (
-            f"cannot be checked: used by operations of the {workload} workload and written by those of "
-            f"{' and '.join(shared.writers)}; give each kind of operation its own keys"
-        )
-        if workload in OF_TRANSACTIONS and not OF_TRANSACTIONS.isdisjoint(shared.writers):
-            why += ", and pass lists=False to every transaction on registers"
-        found.append(_Uncheckable(shared.names, why, "keys_of_other_workloads", shared.is_same_data))
-    return found
-
-
-def without_objects(check: Check, of_others: Callable[[], Sequence[Check]], keys: _Uncheckable) -> Check:
-    """A violation holds only if `of_others`, the checks of the workload's other objects, have it too."""
-    if check.verdict != INVALID:
-        return _unless_certain(check, keys)
-    if proven := next((one for one in of_others() if (one.name, one.verdict) == (check.name, INVALID)), None):
-        reason = f"{proven.reason} - but {keys.reason(keys.names)}"
-        return replace(proven, reason=reason, evidence=proven.evidence | {keys.field: len(keys.names)})
-    return _excused(check, keys, keys.names)
-
-
-def _without_keys(check: Check, keys: _Uncheckable) -> Check:
-    """The same for the checks of single keys, which name the keys that they accuse."""
-    if check.verdict != INVALID:
-        return _unless_certain(check, keys)
-    shown = (check.counterexample or {}).get("key")
-    accused = check.invalid_keys or ((shown,) if shown else ())
-    if not (excused := sorted(set(accused).intersection(keys.names))):
+    `rest_of` returns the violation that remains of a check without these names, or None.
+    """
+    older, shared = case.older_data.get(workload, []), case.shared_keys.get(workload, SharedKeys([], [], False))
+    is_violated, names = check.verdict == INVALID, {*older, *shared.names}
+    if not names or not (is_violated or (shared.is_same_data and check.verdict in (VALID, UNKNOWN))):
         return check
-    if proven := tuple(key for key in accused if key not in excused):
-        check = replace(
-            check,
-            reason=f"{check.reason} - but {keys.reason(excused)}",
-            evidence=check.evidence | {keys.field: len(excused)},
-            invalid_keys=proven,
-            counterexample=None if shown in excused else check.counterexample,
-        )
-    else:
-        check = _excused(check, keys, excused)
-    return replace(check, unknown_keys=(*check.unknown_keys, *excused))
+    accused = _accused(check) if is_violated and workload == KEYS else names
+    why_old = "may have held data before this run, and cannot be checked; begin the script's keys with self.keys.prefix"
+    why_shared = (
+        f"cannot be checked: used by operations of the {workload} workload and written by those of "
+        f"{' and '.join(shared.writers)}; give each kind of operation its own keys"
+    )
+    if workload in OF_TRANSACTIONS and not OF_TRANSACTIONS.isdisjoint(shared.writers):
+        why_shared += ", and pass lists=False to every transaction on registers"
+    clauses, counts = [], {}
+    kinds = ("keys_with_older_data", older, why_old), ("keys_of_other_workloads", shared.names, why_shared)
+    for field, listed, why in kinds:
+        if excused := [name for name in listed if name in accused]:
+            clauses.append(f"{name_some(excused)} {why}")
+            counts[field] = len(excused)
+    if not clauses:
+        return check
+    rest, reason = rest_of(check, names) if is_violated else None, "; ".join(clauses)
+    check = replace(rest, reason=f"{rest.reason} - but {reason}") if rest else without_verdict(check, reason)
+    unknown_keys = sorted(accused & names) if is_violated and workload == KEYS else ()
+    return replace(check, evidence=check.evidence | counts, unknown_keys=(*check.unknown_keys, *unknown_keys))
 
 
-def _unless_certain(check: Check, keys: _Uncheckable) -> Check:
-    return _excused(check, keys, keys.names) if keys.is_certain and check.verdict in (VALID, UNKNOWN) else check
+def _accused(check: Check) -> set[str]:
+    return set(check.invalid_keys or filter(None, [(check.counterexample or {}).get("key")]))
 
 
-def _excused(check: Check, keys: _Uncheckable, names: Sequence[str]) -> Check:
-    check = without_verdict(check, keys.reason(names))
-    return replace(check, evidence=check.evidence | {keys.field: len(names)})
+def _without_keys(check: Check, names: Collection[str]) -> Check | None:
+    """The checks of single keys name those that they accuse, and need not be repeated."""
+    example = None if (check.counterexample or {}).get("key") in names else check.counterexample
+    proven = tuple(key for key in check.invalid_keys if key not in names)
+    return replace(check, invalid_keys=proven, counterexample=example) if proven else None
 
 
 def unless_reply_was_replaced(check: Check, case: Case) -> Check:

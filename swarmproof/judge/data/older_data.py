@@ -1,20 +1,38 @@
-"""Keys that seem to have held data before the run. The checks assume that every key is absent at first.
+"""Keys, queues, sets and counters that seem to have held data before the run. The checks assume that none did.
 
-On an existing store that is certain only for keys that begin with the run's mark.
+On an existing store that is certain only for names that begin with the run's mark. Another name seems to have held data
+if it showed something that the run had not written, before any reply had shown its whole state.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
 import numpy as np
 
+from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.data.unwritten_values import reachable_ends
+from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.history import APPEND, DELETE, NEVER, NONE, PUT, STATUS_FAIL, STATUS_OK, History, Ints, as_bytes
+from swarmproof.judge.models.answers import by_key
+from swarmproof.records.histories.operations import FAIL, OK
+from swarmproof.records.workloads import KEYS
 
 
-def keys_with_older_data(history: History, marks: Collection[str]) -> list[str]:
-    """Return the unmarked keys whose first replies the run's writes do not explain; none without `marks`."""
-    prefixes = tuple(f"{mark}/" for mark in marks)
-    unmarked = [key for key, name in enumerate(history.keys) if not name.startswith(prefixes)] if marks else []
+def older_data(history: History, events: Mapping[str, Sequence[Event]], marks: Collection[str]) -> dict[str, list[str]]:
+    """Return these names by workload; none without `marks`."""
+    if not (prefixes := tuple(f"{mark}/" for mark in marks)):
+        return {}
+    found = {KEYS: _keys(history, [key for key, name in enumerate(history.keys) if not name.startswith(prefixes)])}
+    for workload, (write, test) in _TESTS.items():
+        unmarked = [event for event in events.get(workload, ()) if not str(event.key).startswith(prefixes)]
+        for name, of_name in by_key(unmarked).items():
+            writes = [event for event in of_name if event.what == write and event.status != FAIL]
+            replies = [event for event in of_name if event.what != write and event.status == OK]
+            if isinstance(name, str) and test(writes, replies):
+                found.setdefault(workload, []).append(name)
+    return found
+
+
+def _keys(history: History, unmarked: list[int]) -> list[str]:
     if not unmarked:
         return []
     rows = history.rows_of_keys()
@@ -51,3 +69,45 @@ def _is_explained(history: History, row: int, writes: Ints) -> bool:
         return True
     may_be_joined = bool((history.kind[writes] == APPEND).any()) and len(text) <= sum(map(len, parts))
     return may_be_joined and len(text) in reachable_ends(text, set(parts))
+
+
+def _in_set(adds: Sequence[Event], reads: Sequence[Event]) -> bool:
+    """Older elements are in every read, so only the first ones count."""
+    first = _until(reads, lambda read: read.told)
+    return _has_unwritten(adds, ((read, one) for read in first if isinstance(read.value, list) for one in read.value))
+
+
+def _in_queue(sends: Sequence[Event], receives: Sequence[Event]) -> bool:
+    before_empty = _until(receives, lambda receive: not receive.told or receive.value is None)
+    return _has_unwritten(sends, ((one, one.value) for one in before_empty if one.told and one.value is not None))
+
+
+def _in_counter(adds: Sequence[Event], reads: Sequence[Event]) -> bool:
+    """A sum that lost adds can explain is no sign of older data. A read of 0 before any add rules it out."""
+    adds, reads = ([one for one in events if type(one.value) in (int, float)] for events in (adds, reads))
+    first_add_ns = min((add.call_ns for add in adds), default=LARGEST)
+    if any(read.value == 0 and end_ns(read) < first_add_ns for read in reads):
+        return False
+    adds.sort(key=lambda add: add.call_ns, reverse=True)
+    least = most = 0
+    for read in sorted(reads, key=end_ns):
+        while adds and adds[-1].call_ns <= end_ns(read):
+            amount = adds.pop().value
+            least, most = least + min(amount, 0), most + max(amount, 0)
+        if not least <= read.value <= most:
+            return True
+    return False
+
+
+def _until(replies: Sequence[Event], is_last: Callable[[Event], bool]) -> list[Event]:
+    """The replies that were requested before the first such one had arrived."""
+    last_ns = min((end_ns(one) for one in replies if is_last(one)), default=LARGEST)
+    return [one for one in replies if one.call_ns <= last_ns]
+
+
+def _has_unwritten(writes: Sequence[Event], shown: Iterator[tuple[Event, object]]) -> bool:
+    written_ns = {repr(one.value): one.call_ns for one in sorted(writes, key=lambda one: -one.call_ns)}
+    return any(written_ns.get(repr(value), LARGEST) > end_ns(reply) for reply, value in shown)
+
+
+_TESTS = {"set": ("add", _in_set), "queue": ("send", _in_queue), "counter": ("add", _in_counter)}

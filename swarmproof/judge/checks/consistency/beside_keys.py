@@ -1,14 +1,15 @@
 """Runs the checker of each workload in a run, except the keys."""
 
+from collections.abc import Collection
 from dataclasses import replace
-from functools import cache
+from functools import partial
 
 from swarmproof.core.registry import PluginError
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
-from swarmproof.judge.gaps import uncheckable_keys, unless_reply_was_replaced, unproven, without_objects
+from swarmproof.judge.gaps import unless_reply_was_replaced, unproven, without_uncheckable
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
 from swarmproof.records.histories.ledgers import LEDGER
@@ -42,10 +43,11 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, fault_windows=windows)
     asked = replace(asked, injected=InjectedStatus.all_of(case.faults), split_folders=case.split_folders)
+    rest_of = partial(_rest_of, case, checker, asked)
     try:
         with SPECS.blaming(workload):
             found = checker.check_run(case.events, asked)
-            found = _without_uncheckable(case, checker, asked, found)
+            found = [without_uncheckable(check, case, workload, rest_of) for check in found]
     except PluginError as error:
         return [Check(workload, UNKNOWN, str(error))]
     except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
@@ -62,19 +64,12 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     return [unproven(_explained(case, check, checker), lost) for check in found]
 
 
-def _without_uncheckable(case: Case, checker: Checker, asked: Asked, found: list[Check]) -> list[Check]:
-    uncheckable = uncheckable_keys(case, checker.name)
-
-    @cache
-    def of_others() -> list[Check]:
-        """Transactions have no key, and so are left out: they cannot be checked in part."""
-        names = {None, *(name for keys in uncheckable for name in keys.names)}
-        others = [event for event in case.events.others.get(checker.name, ()) if event.key not in names]
-        return checker.check_events(others, asked) if others else []
-
-    for keys in uncheckable:
-        found = [without_objects(check, of_others, keys) for check in found]
-    return found
+def _rest_of(case: Case, checker: Checker, asked: Asked, check: Check, names: Collection[str]) -> Check | None:
+    """Repeat a violated check without these names. Transactions have no key, and cannot be checked in part."""
+    events = case.events.others.get(checker.name, ())
+    others = [event for event in events if event.key is not None and event.key not in names]
+    repeated = checker.check_events(others, asked) if others else []
+    return next((again for again in repeated if (again.name, again.verdict) == (check.name, INVALID)), None)
 
 
 def _unless_unread(case: Case, workload: str, check: Check) -> Check:

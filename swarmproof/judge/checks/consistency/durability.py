@@ -3,6 +3,7 @@
 Which writes a final read lacks is worked out in ``swarmproof.judge.data.lost_writes``.
 """
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -79,38 +80,33 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
             invalid_keys=keys,
             explanation=explain_losses(case, by_reason),
         )
-    late, outdated = case.late_replicas
-    if outdated and (absent := lost_writes(history, case.linearizability.lineage)):
-        why = f"{', '.join(late)} had not caught up with the others before the final reads, which"
-        if leaders := case.read_back.late_leaders:
-            why = f"{leaders}; the final reads"
-        reason = (
-            f"{why} lack "
-            f"{grouped(sum(len(rows) for rows, _ in absent.values()))} of "
-            f"{plural(len(acknowledged), 'acknowledged write')}: the result is inconclusive"
-        )
-        return Check(NAME, UNKNOWN, reason, evidence)
-    if not len(final):
-        return Check(NAME, UNKNOWN, "there was no final read, so the writes were not verified", evidence)
-    if why := case.read_back.why_incomplete:
+    if why := next(_gaps(case, written, missing, uncovered), ""):
         return Check(NAME, UNKNOWN, why, evidence)
-    if missing:
-        named = name_some([history.keys[key] for key in missing])
-        reason = f"the final read of {named} did not complete at every node"
-        return Check(NAME, UNKNOWN, reason, evidence)
-    if uncovered:
-        reason = f"{plural(uncovered, 'write')} ended after the final read of the same key began"
-        return Check(NAME, UNKNOWN, reason, evidence)
-    result = case.linearizability
-    # Where values were written twice, a key without any order may have lost one of them: do its writes have one?
-    untold = set(result.unknown) | (set(result.findings) & (set(result.lineage.undecided) | result.lineage.relaxed))
-    untold &= set(written.tolist())
-    unjudged = keys_without_order(history, untold, case.limits) if untold else []
-    if unjudged:
-        named = history.keys[unjudged[0]] + (", ..." if len(unjudged) > 1 else "")
-        reason = f"the final reads of {plural(len(unjudged), 'key')} are ambiguous ({named})"
-        return Check(NAME, UNKNOWN, reason, evidence)
     return _with_overwritten_writes(case, plural(len(acknowledged), "acknowledged write"), evidence)
+
+
+def _gaps(case: Case, written: Ints, missing: list[int], uncovered: int) -> Iterator[str]:
+    """Yield the reasons why finding no loss proves nothing, the most specific first."""
+    history, read_back, result = case.history, case.read_back, case.linearizability
+    if read_back.outdated and (absent := lost_writes(history, result.lineage)):
+        late = f"{', '.join(read_back.late)} had not caught up with the others before the final reads, which"
+        why = f"{read_back.late_leaders}; the final reads" if read_back.late_leaders else late
+        writes = plural(int(history.is_acknowledged_write.sum()), "acknowledged write")
+        lacking = grouped(sum(len(rows) for rows, _ in absent.values()))
+        yield f"{why} lack {lacking} of {writes}: the result is inconclusive"
+    if not len(final_reads(history)):
+        yield "there was no final read, so the writes were not verified"
+    if read_back.why_incomplete:
+        yield read_back.why_incomplete
+    if missing:
+        yield f"the final read of {name_some([history.keys[key] for key in missing])} did not complete at every node"
+    if uncovered:
+        yield f"{plural(uncovered, 'write')} ended after the final read of the same key began"
+    # Where values were written twice, a key without any order may have lost one of them: do its writes have one?
+    doubtful = set(result.unknown) | (set(result.findings) & (set(result.lineage.undecided) | result.lineage.relaxed))
+    doubtful &= set(written.tolist())
+    if doubtful and (names := [history.keys[key] for key in keys_without_order(history, doubtful, case.limits)]):
+        yield f"the final reads of {plural(len(names), 'key')} are ambiguous ({name_some(names, 1)})"
 
 
 def _with_overwritten_writes(case: Case, writes: str, evidence: dict[str, Any]) -> Check:
