@@ -99,7 +99,9 @@ def _as_tolerated(case: Case, accounting: Accounting, observation: Observation) 
 
 
 def _deaths_without_observation(case: Case, found: Sequence[Observation]) -> list[Observation]:
-    """Older runs have only a sentence for each exit, without its time."""
+    """Runs before 0.2.0 have only a sentence for each exit, without its time."""
+    if case.info.lists_records:
+        return []
     known = {old_texts.service_that_died(one.text) for one in found if one.kind in (RESTART, EXIT, FAILED_HARNESS)}
     deaths = [(old_texts.service_that_died(death), death) for death in case.info.unexpected_deaths or ()]
     return [Observation(EXIT, name, in_one_line(death)) for name, death in deaths if name not in known]
