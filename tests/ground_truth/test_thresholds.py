@@ -82,6 +82,19 @@ def test_events_without_a_time_do_not_pass_for_requests(tmp_path, limits, failed
     assert result(tmp_path, limits, tokens=30, failed=failed) == expected
 
 
+@pytest.mark.parametrize(
+    ("limits", "code"),
+    [
+        ("count>=100; count<=100; count{GET /} over 2s>=20; count over 2s<=20", 0),
+        ("count>100", 4),
+        ("count{GET /}<100", 4),
+        ("count over 2s>20", 4),
+    ],
+)
+def test_a_count_is_exact_and_includes_failures(tmp_path, limits, code):
+    assert result(tmp_path, limits, failed=1) == (code, set())
+
+
 @pytest.mark.parametrize(("subject", "noted"), [("GET /", set()), ("GET /x", {UNUSED_TOLERANCE})])
 def test_a_tolerance_that_names_nothing_is_noted(tmp_path, subject, noted):
     assert result(tmp_path, "p99<1s", tolerate=[f"failures{{{subject}}}"]) == (0, noted)

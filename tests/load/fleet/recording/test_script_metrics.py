@@ -17,6 +17,8 @@ from playwright.sync_api import expect
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof import run_plan
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
@@ -79,6 +81,19 @@ def assert_agree(metrics: MetricStore, logged: dict[str, list[float]]) -> None:
     assert found["visit"].failed == search.failed > 0
 
 
+def assert_totals_agree(case: Case, logged: dict[str, list[float]]) -> None:
+    """A limit just beside the logged total holds on one side, and is missed on the other."""
+    for left, total, unit in (
+        ("count{balance}", len(logged["balance"]), ""),
+        ("count{search}", len(logged["search"]), ""),
+        ("count{GET /missing}", len(logged["search failed"]), ""),
+        ("sum{tokens per second}", sum(logged["tokens per second"]), ""),
+        ("sum{queue wait}", sum(logged["queue wait"]), "ms"),
+    ):
+        bounds = [f"{sign} {total + offset}{unit}" for sign in "<>" for offset in (0.5, -0.5)]
+        assert [evaluate(case, left, bound)[1] for bound in bounds] == [True, False, False, True], left
+
+
 def outcomes(run: RunDirectory) -> dict[str, bool | None]:
     (check,) = (one for one in read_contents(run).checks if one["name"] == "thresholds")
     return {one["limit"]: one["holds"] for one in check["evidence"]["results"]}
@@ -99,6 +114,8 @@ def test_figures_and_thresholds_agree_with_the_script(tmp_path: Path, host: str,
         "fail_ratio{search} < 1%": False,
         "p50{checkout} < 2s": True,
         "p50{checkout} < 2": None,
+        "count{checkout} > 5": True,
+        "sum{queue wait} < 20ms": False,
         "mean{chekout} < 2s": False,
     }
     processes = ("--processes", str(workers)) if workers else ()
@@ -110,6 +127,7 @@ def test_figures_and_thresholds_agree_with_the_script(tmp_path: Path, host: str,
     store = read_contents(run).latency
     assert_agree(store.metrics, truth(tmp_path))
     assert outcomes(run) == wanted
+    assert_totals_agree(Case.of_run(run), truth(tmp_path))
     assert store.operations() == ["GET /expected", "GET /missing", "GET /slow"]
     assert "balance (EUR)" in output
 
