@@ -549,7 +549,7 @@ MOVED = {
     "swarmproof.workloads.ledger._read_series": "swarmproof.workloads.ledger.readers.read_series",
     "swarmproof.workloads.ledger._read_times": "swarmproof.workloads.ledger.readers.read_times",
     "swarmproof.workloads.ledger._resource_checks": "swarmproof.workloads.ledger.checking.resource_checks",
-    "swarmproof.workloads.ledger._resource_coverage": "swarmproof.workloads.ledger.checking.resource_coverage",
+    "swarmproof.workloads.ledger._resource_coverage": "swarmproof.workloads.ledger.checking.resource_paths",
     "swarmproof.workloads.ledger._resource_history": "swarmproof.workloads.ledger.checking.resource_history",
     "swarmproof.workloads.ledger._reused_ids": "swarmproof.workloads.ledger.checking.reused_ids",
     "swarmproof.workloads.ledger._script_state": "swarmproof.workloads.invariants.script_state",

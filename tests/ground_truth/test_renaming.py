@@ -1,7 +1,6 @@
 """With random words for paths, labels and members, and another page size, the cases have the same verdicts.
 
 Seed 0 runs cases in which a word could plausibly matter, and seed 1 runs all. `RENAMING_SEED` replaces both.
-Resources get `removed_by=[]`, because its default is a list of words.
 """
 
 import json
@@ -65,6 +64,15 @@ def test_values(choose, tmp_path):
 
 
 def test_resources(choose, tmp_path):
-    cascades = "cascade-grandparent", "cascade-moved", "cascade-purge", "quantities", "trees", "documents"
-    names = choose(resources.RENAMABLE, *cascades, "soft", "shown", "hidden-all", "comments", "searches")
+    cascades = (
+        "cascade-grandparent",
+        "cascade-moved",
+        "cascade-purge",
+        "cascade-single",
+        "actions-undeclared",
+        "quantities",
+        "trees",
+        "documents",
+    )
+    names = choose(resources.CASES, *cascades, "soft", "shown", "hidden", "comment", "comments", "searches")
     assert_same_verdicts(run(resources, names, tmp_path), resources.CASES, names)

@@ -6,15 +6,15 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     proof     the fields of `ResourceProof` that the checks rely on
     skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
               request. "removes" says that the request is expected to remove the object, unless the event fails
-    link      {"request", "chain", "group", "basis", "objects": [[path, ref, path that it refers to, traits]]}: objects
-              that refer to an id in the path of a request, through a chain of collections and members
+    links     {"mentions": [Mention]}: the objects that a request concerns; it lasts as long as the request
+    seen      {"kind", "cause", "path", "is_absent", "changed"}: how reads of one differed before and after the request
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
     list      {"strangers": [{field: digest}], "problem"}: the listed objects that no create is known to have made
 """
 
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LEDGER, RESOURCE
@@ -23,7 +23,8 @@ from swarmproof.records.histories.operations import OK
 PLAN: Final = "plan"
 PROOF: Final = "proof"
 SKIP: Final = "skip"
-LINK: Final = "link"
+LINKS: Final = "links"
+SEEN: Final = "seen"
 RACE: Final = "race"
 LIST: Final = "list"
 LEFT: Final = "left"
@@ -32,13 +33,8 @@ CLEANED: Final = "cleaned"
 #: What a skip concerns: some or all fields of an object, the object, all objects under a path, or any object.
 FIELDS: Final = "fields"
 OBJECT: Final = "object"
-#: Only the existence of an object.
-HIDDEN: Final = "hidden"
-#: An object, if it ends up otherwise than expected: a request below its path may be an action, or make a child.
-BELOW: Final = "below"
 CHILDREN: Final = "children"
-#: An edit sent "members" that are not checked; and a request has only listed objects.
-MEMBERS: Final = "members"
+#: A request has only listed objects.
 LISTS: Final = "lists"
 #: Up to 0.2.0, an object that refers to what the request removes.
 REFERRER: Final = "referrer"
@@ -49,13 +45,13 @@ DOUBT: Final = "doubt"
 SHARED: Final = "several users edited them at once, which only the races judge; give each object one writer"
 QUERY: Final = "a DELETE had a query, which may change its meaning"
 
-#: The basis of a link: the script declares it, or only its request; a DELETE names the id, or a number that may be
-#: it; any other request.
-DECLARED: Final = "declared"
-EXPECTED: Final = "expected"
-NAMED: Final = "named"
-LIKELY: Final = "likely"
-POSSIBLE: Final = "possible"
+#: The kinds of link: a DELETE of what objects refer to, a member of an edit, and any other writing request.
+DELETION: Final = "deletion"
+EDIT: Final = "edit"
+ACTION: Final = "action"
+#: What the script declares to remove objects: the link, or only its request and not the member with the reference.
+EXACT: Final = "exact"
+REQUEST: Final = "request"
 
 FIELD_RACE: Final = "fields"
 DELETE_RACE: Final = "delete"
@@ -69,6 +65,33 @@ UNTRIED_RACE: Final = "untried race"
 MIN_PAIRS: Final = 20
 #: The environment variable that names the search, such as "explore", in whose runs no race is tried.
 SEARCH_VARIABLE: Final = "SWARMPROOF_SEARCH"
+
+
+class Link(NamedTuple):
+    """One way in which requests concern objects. `cause` is a request or a member, in the form of `removed_by=`."""
+
+    kind: str
+    cause: str
+    declared: str = ""
+    #: The member that is edited, or that has the reference.
+    member: str = ""
+    #: The collections and members between an id in the request and the object; "" if the request has its path.
+    chain: str = ""
+    #: The edit's value may be a duration or a date.
+    may_expire: bool = False
+    is_refused: bool = False
+
+
+class Mention(NamedTuple):
+    """An object that a request concerns. Those of one group are treated alike, unless their traits differ."""
+
+    link: Link
+    path: str
+    group: str = ""
+    traits: tuple[str, ...] = ()
+    #: In a chain, the ref of its create, and the path of the object that it refers to.
+    ref: str = ""
+    via: str = ""
 
 
 def begin_note(log: EventLog, name: str, note: str, **values: Any) -> int:

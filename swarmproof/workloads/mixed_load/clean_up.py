@@ -16,7 +16,7 @@ from locust.exception import RPCError
 from locust.runners import WorkerRunner
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.fleet.final_reading.phase import READERS, FinalReadPhase
 from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
@@ -27,7 +27,7 @@ from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
 from swarmproof.workloads.mixed_load.objects import GONE, OUR_TEXT
 from swarmproof.workloads.resources.api import Api, Exchange
-from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces
+from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces, ResourceStep
 from swarmproof.workloads.resources.proof import ResourceProof
 from swarmproof.workloads.resources.routes import key_of
 
@@ -164,7 +164,7 @@ class _Remover:
         auditor = ResourceProofs.auditors.get(name)
         proof = (auditor and auditor.proof) or ResourceProof()
         read = self._send("GET", path)
-        if read.status in GONE or (read.ok and proof.shows_absence(read.status, read.document)):
+        if read.status in GONE or (read.ok and proof.shows_absence(read)):
             return ""
         if not read.ok:
             return str(read)
@@ -182,10 +182,9 @@ class _Remover:
         return reply
 
 
-class _CleanUpStep(FinalReader):
+class _CleanUpStep(ResourceStep):
     """Follows all checks and precedes the verdict, which lists what remains."""
 
-    kind = ResourceProofs.kind
     rank = ResourceRaces.rank + 1
     cleans_up = True
     by_resource: ClassVar[dict[str, CleanUp]] = {}
@@ -197,10 +196,6 @@ class _CleanUpStep(FinalReader):
         self._watcher = None
         if not phase.is_supervised:  # a supervisor sends SIGTERM also to end the load early
             self._watcher = gevent.signal_handler(signal.SIGTERM, phase.end_within, _READS_AFTER_SIGTERM_S)
-
-    @classmethod
-    def declared(cls, user_classes: Sequence[type]) -> list[str]:
-        return ResourceProofs.declared(user_classes)
 
     def read(self) -> None:
         host = self.phase.environment.host

@@ -10,6 +10,8 @@ from swarmproof.core.redaction import redact
 
 #: To connect, and to wait for a response.
 TIMEOUT_S: Final = (5.0, 10.0)
+#: The statuses with which applications answer for a missing object.
+ABSENT: Final = (403, 404, 410)
 _MAX_QUOTED: Final = 200
 
 

@@ -1,9 +1,10 @@
 """One resource in the process that reads: its proof, and the final reads of its objects with their creators' logins."""
 
+import contextlib
 import json
 from bisect import bisect_right, insort
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict
 from typing import Any, Final
 from urllib.parse import quote
@@ -26,7 +27,6 @@ from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import (
     MISSING,
-    is_token,
     leaves,
     new_id,
     token,
@@ -47,9 +47,10 @@ _CONTROLS: Final = 5
 _USER_LENGTH: Final = 13
 #: So many logins keep their connections during a read.
 _MAX_SESSIONS: Final = 32
-#: They get new values in our own objects. Finding unique members by trial could overwrite an object of the script.
+#: They get new values in our own objects, because finding unique members by trial could overwrite one of the script.
+#: With other unique members, the proof fails and asks for `example=`.
 _NAMES: Final = ("name", "slug")
-_REFUSALS: Final = (400, 409, 422)
+_REFUSALS: Final = (400, 409, 422, 500)
 
 
 class _Client(ReadClient):
@@ -107,25 +108,18 @@ class Auditor:
         logins = [known[at][1], known[-1][1]] if known else []
         return list(dict.fromkeys(one._replace(base_url=host or one.base_url) for one in logins))
 
-    def _logged_in(self, ref: str) -> Login:
-        if self._given_login is None:
-            assert self.declared.login is not None
-            learned = self._logins[ref[:_USER_LENGTH]][0][1]
-            with covered(), self.client(learned._replace(headers=(), query=())) as client:
-                self.declared.login(client)
-                sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create))
-                headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
-                query = tuple(dict(client.params).items())
-                self._given_login = Login(
-                    client.base_url, headers, query, client.verify or False, client.cert, learned.is_http2
-                )
-        return self._given_login
+    def _log_in(self, function: Callable[[Any], Any], learned: Login) -> Login:
+        with covered(), self.client(learned._replace(headers=(), query=())) as client:
+            function(client)
+            sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create))
+        headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
+        query = tuple(dict(client.params).items())
+        return Login(client.base_url, headers, query, client.verify or False, client.cert, learned.is_http2)
 
     def client(self, login: Login) -> ReadClient:
         """Return a session for the script's functions."""
         client = _Client(self.phase.environment, self.declared.ledger.host or login.base_url)
-        client.headers.update(dict(login.headers))
-        client.params, client.verify, client.cert = dict(login.query), login.verify, login.cert
+        login.apply(client)
         return client
 
     def _example(self) -> tuple[str, dict[str, Any], Any]:
@@ -133,8 +127,9 @@ class Auditor:
 
     def own_login(self) -> Login:
         """Return the login for swarmproof's own objects."""
-        ref = self._example()[0]
-        login = self._logins_of(ref)[-1] if self.declared.login is None else self._logged_in(ref)
+        login = self._logins_of(self._example()[0])[-1]
+        if self.declared.login is not None:
+            login = self._given_login = self._given_login or self._log_in(self.declared.login, login)
         login.hide_secrets()
         return login
 
@@ -146,38 +141,35 @@ class Auditor:
                 self._given_scope = dict(self.declared.scope(client))
         return self._given_scope
 
-    def _body(self, scope: dict[str, Any]) -> Callable[[], Any]:
-        if (example := self.declared.example) is not None:
-            return lambda: example(dict(scope))
-        learned = self._example()[2]
-        if not isinstance(learned, dict):
+    def _body(self, scope: dict[str, Any]) -> Any:
+        if self.declared.example is not None:
+            return self.declared.example(dict(scope))
+        if not isinstance(body := with_new_tokens(self._example()[2]), dict):
             raise BrokenReader("the script's creates have no JSON object as their body; pass example=")
+        # If the server upserts, a repeated id or name would overwrite the script's object.
+        for name, value in leaves(body):
+            may_be_unique = self._renews_all and (name in self.declared.fields or name.endswith(_NAMES))
+            if name in self.declared.routes.ids:
+                body = with_value(body, name, new_id(value))
+            elif isinstance(value, str) and (may_be_unique or name.rpartition(".")[2] in _NAMES):
+                body = with_value(body, name, token())
+        return body
 
-        def renewed() -> Any:
-            body = with_new_tokens(learned)
-            # If the server upserts, a repeated id or name would overwrite the script's object.
-            for name, value in leaves(learned):
-                if name in self.declared.routes.ids and not is_token(value):
-                    body = with_value(body, name, new_id(value))
-                elif isinstance(value, str) and (
-                    name.rpartition(".")[2] in _NAMES
-                    or (self._renews_all and (name in self.declared.fields or name.endswith(_NAMES)))
-                ):
-                    body = with_value(body, name, token())
-            return body
-
-        return renewed
-
-    def objects(self, login: Login, scope: dict[str, Any] | None = None) -> Objects:
-        scope = self.scope() if scope is None else scope
-        api = Api(login.session(), login.base_url)
-        self._watch(
-            objects := Objects(api, self.declared.routes, self._body(scope), scope, self.declared.ledger.within_s)
-        )
-        return objects
-
-    def _watch(self, objects: Objects) -> None:
+    @contextlib.contextmanager
+    def objects(self, login: Login, scope: dict[str, Any]) -> Iterator[Objects]:
+        """For the proof, the controls and the races. What cannot be deleted in the end is recorded."""
+        declared = self.declared
+        objects = Objects(login.api(), declared.routes, lambda: self._body(scope), scope, declared.ledger.within_s)
         self._own.append(objects)
+        with objects.api.session:
+            try:
+                yield objects
+            finally:
+                if paths := objects.clean_up():
+                    self.note(notes.LEFT, paths=[redact(key_of(path)) for path in paths])
+
+    def note(self, note: str, **values: Any) -> None:
+        notes.add_note(self.log, self.name, note, **values)
 
     @property
     def is_creating(self) -> bool:
@@ -189,10 +181,8 @@ class Auditor:
         if self._attempt is not None:
             self._attempt.join(within_s)
             self._attempt.kill(block=False)
-        return [*map(self._path_of, self._present), *(path for objects in self._own for path in objects.alive)]
-
-    def _path_of(self, key: str) -> str:
-        return quote(key) + "/" * self.declared.routes.item.endswith("/")
+        own = (path for objects in self._own for path in objects.alive)
+        return [*map(self.declared.routes.path_of, self._present), *own]
 
     def prove(self, reader: Reader) -> bool:
         """Start an attempt, which waits for its turn. Returns whether no further one is needed."""
@@ -210,50 +200,35 @@ class Auditor:
         self._prove(is_last=True)
 
     def _prove(self, *, is_last: bool) -> None:
-        if self.proof is not None or not self._examples:
+        declared = self.declared
+        with self._proving:
+            if self.proof is not None or not self._examples:
+                return
+            self._proofs += 1
+            try:
+                with self.objects(self.own_login(), self.scope()) as objects:
+                    proof = prove_resource(objects, declared.fields, declared.update)
+            except Exception as error:  # from the script's functions
+                proof = ResourceProof(describe(error))
+        if proof.ok:
+            self._accept(proof)
             return
-        with self._proving, self._lock:
-            if self.proof is None:
-                self._proofs += 1
-                self._try_proof()
-                if self.proof is None and is_last:
-                    self.phase.say(f"resource {self.name}: not proved: {self.failure}")
+        self.failure, self._given_login = proof.failure, None
+        if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
+            self.failure += "; if the script's first body cannot be sent again, pass example="
+            self._renews_all = True
+        if is_last:
+            self.phase.say(f"resource {self.name}: not proved: {self.failure}")
 
-    def _try_proof(self) -> None:
-        declared, routes = self.declared, self.declared.routes
-        try:
-            login, scope = self.own_login(), self.scope()
-            with login.session() as session:
-                proof = prove_resource(
-                    session, login.base_url, routes.item, create=f"{routes.create_method} {routes.create}",
-                    fields=declared.fields, example=self._body(scope), id=routes.ids or "id", update=declared.update,
-                    scope=scope, within_s=declared.ledger.within_s, watch=self._watch,
-                )  # fmt: skip
-        except Exception as error:  # from the script's functions
-            self.failure, self._given_login = describe(error), None
-            return
-        self.note_left(proof.left_behind)
-        if not proof.ok:
-            self.failure, self._given_login = proof.failure, None
-            if proof.failure_status in (*_REFUSALS, 500) and declared.example is None:  # a name may have to be unique
-                self.failure += "; if the script's first body cannot be sent again, pass example="
-                self._renews_all = True
-            return
+    def _accept(self, proof: ResourceProof) -> None:
         self.proof = proof
-        unrecorded = ("accepted", "deleted_marker", "left_behind")
-        recorded = {name: value for name, value in asdict(proof).items() if name not in unrecorded}
-        notes.add_note(self.log, self.name, notes.PROOF, **recorded)
-        LedgerLog(self.log, self.name).proof(routes.item)
+        self.note(notes.PROOF, **asdict(proof))
+        LedgerLog(self.log, self.name).proof(self.declared.routes.item)
         fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
         what = [f"{one}{fields}" if one == "update" else one for one in proof.operations]
         self.phase.say(f"resource {self.name}: proved {'; '.join(what)} ({proof.requests} requests)")
         for name, why in (proof.dropped | proof.unproved).items():
             self.phase.say(f"resource {self.name}: dropped {name}: {why}")
-
-    def note_left(self, paths: Sequence[str]) -> None:
-        """Record those of swarmproof's own objects that could not be deleted."""
-        if paths:
-            notes.add_note(self.log, self.name, notes.LEFT, paths=[redact(key_of(one)) for one in paths])
 
     def prepare(self, reader: Reader, writes: Sequence[Write]) -> None:
         """Begin a read of these writes."""
@@ -285,13 +260,13 @@ class Auditor:
         given = [self.own_login()] if self.declared.login is not None or not logins else []
         for login in dict.fromkeys([*given, *logins]):
             read = self._get(login, key)
-            if self._is_present(read):
+            if self.proof.shows_object(read):
                 self._can_read.add((login, creator))
                 self._present[key] = None
                 values = {name: value_at(read.document, name) for name in self.declared.fields}
                 return {name: value for name, value in values.items() if value is not MISSING}
             login.hide_secrets()
-            if not self.proof.shows_absence(read.status, read.document):
+            if not self.proof.shows_absence(read):
                 errors.append(f"{read}{'; log in with login=' if read.status in (401, 403) else ''}")
             elif creator and (why := self._why_blind(login, creator, key)):
                 errors.append(f"{read}, but the login may have ended, because {why}; log in with login=")
@@ -304,18 +279,12 @@ class Auditor:
         self._given_login = None
         raise ReadError(errors[0])
 
-    def _is_present(self, read: Exchange) -> bool:
-        assert self.proof is not None
-        is_object = read.status == 200 and isinstance(read.document, dict)
-        return is_object and not self.proof.shows_absence(read.status, read.document)
-
     def _get(self, login: Login, key: str) -> Exchange:
-        api = self._apis.pop(login) if login in self._apis else Api(login.session(), login.base_url)
+        api = self._apis.pop(login) if login in self._apis else login.api()
         self._apis[login] = api  # the latest comes last
         if len(self._apis) > _MAX_SESSIONS:
             self._apis.pop(next(iter(self._apis))).session.close()
-        path = self._path_of(key)
-        read = api.send("GET", path)
+        read = api.send("GET", path := self.declared.routes.path_of(key))
         if read.status == 200:
             with self._lock:  # a control object may have had this id for a moment
                 if key in self._borrowed:
@@ -324,13 +293,14 @@ class Auditor:
 
     def _why_blind(self, login: Login, creator: Login, key: str) -> str:
         """Return "" if the login can now read an object of that creator, so that absence can be believed."""
+        assert self.proof is not None
         with self._lock:
             if (login, creator) not in self._can_read:
                 paths = self._paths[creator]
                 if login == self._given_login and len(paths) == 1:  # it has no other, so that of any user must do
                     paths = list(self.refs)
                 others = dict.fromkeys([*paths[: -_CONTROLS - 1 : -1], *paths[:: len(paths) // _CONTROLS + 1]])
-                if not any(self._is_present(self._get(login, one)) for one in others):
+                if not any(self.proof.shows_object(self._get(login, one)) for one in others):
                     why = self._create_control(login, key) if login == creator else "it shows no object of that user"
                     if why:
                         return why
@@ -343,14 +313,10 @@ class Auditor:
         why = ""
         own = self.scope()  # it may also have values that only `example` uses
         for scope in (own | {name: beside.get(name) for name in routes.scope}, own)[: 1 + bool(routes.scope)]:
-            objects = self.objects(login, scope)
             try:
-                self._borrowed.add(key_of(objects.create().path))
+                with self.objects(login, scope) as objects:
+                    self._borrowed.add(key_of(objects.create().path))
+                    return ""
             except Unproved as error:
                 why = f"no control object can be read: {error}"
-            else:
-                return ""
-            finally:
-                self.note_left(objects.clean_up())
-                objects.api.session.close()
         return why

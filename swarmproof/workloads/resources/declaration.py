@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.workloads.ledger.ledger import Ledger
 from swarmproof.workloads.resources.routes import Routes
@@ -27,5 +27,7 @@ class Declaration:
     #: Requests, such as "POST /notes/{id}/archive", and members of edits.
     removed_by: tuple[str, ...] = ()
     harmless: tuple[str, ...] = ()
-    #: Whether `default_removals` applies.
-    has_default_removals: bool = True
+
+
+#: By name.
+RESOURCES: Final[dict[str, Declaration]] = {}

@@ -16,12 +16,11 @@ from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.workloads.invariants.invariant import InvariantFinalReader
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader
-from swarmproof.workloads.resources.api import Api
 from swarmproof.workloads.resources.auditor import Auditor
-from swarmproof.workloads.resources.declaration import Declaration
+from swarmproof.workloads.resources.declaration import RESOURCES, Declaration
 from swarmproof.workloads.resources.documents import is_token, leaves, value_at
 from swarmproof.workloads.resources.logins import mail
-from swarmproof.workloads.resources.races import Budget, RaceResult, Races
+from swarmproof.workloads.resources.races import Budget, Race, RaceResult
 from swarmproof.workloads.resources.routes import key_of
 from swarmproof.workloads.resources.turns import TURNS
 
@@ -31,12 +30,18 @@ _MAX_LISTED: Final = 200_000
 _MAX_STRANGERS: Final = 5000
 
 
-class ResourceProofs(FinalReader):
+class ResourceStep(FinalReader):
+    kind = "resources"
+
+    @classmethod
+    def declared(cls, user_classes: Sequence[type]) -> list[str]:
+        return list(RESOURCES)
+
+
+class ResourceProofs(ResourceStep):
     """Gives each resource its auditor, and proves those that the load left no time for."""
 
-    kind = "resources"
     rank = LedgerFinalReader.rank - 1
-    resources: ClassVar[dict[str, Declaration]] = {}
     #: Those of the current test.
     auditors: ClassVar[dict[str, Auditor]] = {}
 
@@ -44,31 +49,22 @@ class ResourceProofs(FinalReader):
         super().__init__(phase)
         log = EventLog(phase.run.events_dir / f"{_PROCESS}.msgpack", _PROCESS)
         proving, TURNS.runner = RLock(), phase.environment.runner
-        for name, declared in self.resources.items():
+        for name, declared in RESOURCES.items():
             auditor = self.auditors[name] = declared.ledger.driver = Auditor(declared, phase, log, proving)
             mail().receivers[name] = auditor.receive
             LedgerLog(log, name).declare_edits(reads_may_be_stale=True)
             races = list(notes.RACE_KINDS) if declared.races else []
-            notes.add_note(log, name, notes.PLAN, races=races, has_list=declared.listing is not None, has_links=True)
-
-    @classmethod
-    def declared(cls, user_classes: Sequence[type]) -> list[str]:
-        return list(cls.resources)
+            auditor.note(notes.PLAN, races=races, has_list=declared.listing is not None, has_links=True)
 
     def read(self) -> None:
         for auditor in self.auditors.values():
             auditor.finish_proof()
 
 
-class ResourceRaces(FinalReader):
+class ResourceRaces(ResourceStep):
     """Comes last, so that no other check sees its objects."""
 
-    kind = ResourceProofs.kind
     rank = InvariantFinalReader.rank + 1
-
-    @classmethod
-    def declared(cls, user_classes: Sequence[type]) -> list[str]:
-        return list(ResourceProofs.resources)
 
     def read(self) -> None:
         auditors = list(ResourceProofs.auditors.values())
@@ -79,37 +75,25 @@ class ResourceRaces(FinalReader):
                     _read_list(auditor)
             raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
             budget = Budget(len(raced) * len(notes.RACE_KINDS))
-            for auditor in raced:
-                if search := os.environ.get(notes.SEARCH_VARIABLE):
-                    _omit_races(auditor, f"`{search}` tries no races; `swarmproof run` does")
-                else:
-                    _race(auditor, budget)
+            for auditor, race in itertools.product(raced, notes.RACE_KINDS):
+                auditor.note(notes.RACE, **asdict(_race(auditor, race, budget)))
         finally:
             for log in {auditor.log for auditor in auditors}:
                 log.close()
 
 
-def _omit_races(auditor: Auditor, why: str) -> None:
-    for race in notes.RACE_KINDS:
-        notes.add_note(auditor.log, auditor.name, notes.RACE, **asdict(RaceResult(race, why_not=why)))
-
-
-def _race(auditor: Auditor, budget: Budget) -> None:
+def _race(auditor: Auditor, race: str, budget: Budget) -> RaceResult:
     assert auditor.proof is not None
-    auditor.phase.say(f"resource {auditor.name}: trying races")
-    for race in notes.RACE_KINDS:
-        try:
-            login = auditor.own_login()
-            objects = auditor.objects(login)
-            with objects.api.session, login.session() as second:
-                races = Races(objects, Api(second, login.base_url), auditor.proof, auditor.declared.ledger.within_s)
-                try:
-                    result = races.run(race, budget.next_race())
-                finally:
-                    auditor.note_left(objects.clean_up())
-        except Exception as error:  # from the script's functions
-            result = RaceResult(race, problem=describe(error))
-        notes.add_note(auditor.log, auditor.name, notes.RACE, **asdict(result))
+    if search := os.environ.get(notes.SEARCH_VARIABLE):
+        return RaceResult(race, why_not=f"`{search}` tries no races; `swarmproof run` does")
+    if race == notes.FIELD_RACE:
+        auditor.phase.say(f"resource {auditor.name}: trying races")
+    try:
+        login = auditor.own_login()
+        with auditor.objects(login, auditor.scope()) as objects, (second := login.api()).session:
+            return Race(race, objects, second, auditor.proof, auditor.declared.ledger.within_s).run(budget.next_race())
+    except Exception as error:  # from the script's functions
+        return RaceResult(race, problem=describe(error))
 
 
 def _read_list(auditor: Auditor) -> None:
@@ -130,9 +114,7 @@ def _read_list(auditor: Auditor) -> None:
                     }
     except Exception as error:
         problem = describe(error)
-    notes.add_note(
-        auditor.log, auditor.name, notes.LIST, strangers=list(filter(None, strangers.values())), problem=problem
-    )
+    auditor.note(notes.LIST, strangers=list(filter(None, strangers.values())), problem=problem)
 
 
 def _member(row: dict[str, Any], path: str) -> Any:
@@ -158,5 +140,5 @@ def _rows(auditor: Auditor, client: Any) -> Iterable[Any]:
 
 def register(declared: Declaration) -> None:
     """Have the resource proved and raced in every test from now on."""
-    ResourceProofs.resources[declared.ledger.name] = declared
+    RESOURCES[declared.ledger.name] = declared
     READERS.update((ResourceProofs, ResourceRaces))

@@ -17,6 +17,7 @@ from swarmproof.core.redaction.known import remember_secret
 from swarmproof.core.redaction.names import may_be_secret
 from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
+from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.clients import Call, covered
 from swarmproof.workloads.resources.turns import TURNS
 
@@ -63,14 +64,20 @@ class Login(NamedTuple):
         verify = verify if isinstance(verify, bool) else str(verify)
         return cls(base_url, tuple(kept), query, verify, cert, getattr(response, "http_version", "") == "HTTP/2")
 
-    def session(self) -> "OwnSession":
-        session = OwnSession()
+    def apply(self, session: requests.Session) -> None:
+        session.headers.update(dict(self.headers))
+        session.params, session.verify, session.cert = dict(self.query), self.verify, self.cert
+        session.trust_env = False  # as in Locust's clients
+
+    def api(self) -> Api:
+        self.apply(session := OwnSession())
         if self.is_http2:
             use_prior_knowledge(session, self.base_url)
-        session.headers.update(dict(self.headers))
-        session.params, session.verify = dict(self.query), self.verify
-        session.cert = tuple(self.cert) if isinstance(self.cert, list) else self.cert
-        return session
+        return Api(session, self.base_url)
+
+    def get(self, path: str) -> Exchange:
+        with (api := self.api()).session:
+            return api.send("GET", path)
 
     def hide_secrets(self) -> None:
         """A server's reply, which reports quote, may repeat them."""
@@ -84,10 +91,6 @@ class Login(NamedTuple):
 
 class OwnSession(requests.Session):
     """For swarmproof's own requests, which are neither in the statistics nor taken for the script's."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.trust_env = False  # as in Locust's clients
 
     def send(self, request: Any, **options: Any) -> requests.Response:
         with covered(), unobserved(), TURNS.take(request.method, is_own=True):

@@ -10,37 +10,53 @@ import re
 import secrets
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlsplit
 from weakref import WeakKeyDictionary
 
+import gevent
+
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import values_of
-from swarmproof.records.histories.operations import INFO, OK
+from swarmproof.records.histories.events import EventLog
+from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
-from swarmproof.workloads.resources import default_removals
-from swarmproof.workloads.resources.api import Api
-from swarmproof.workloads.resources.clients import Call
+from swarmproof.workloads.resources.api import ABSENT, Exchange
+from swarmproof.workloads.resources.clients import WRITING, Call
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import MISSING, leaves, trait_of, value_at
 from swarmproof.workloads.resources.logins import Login, mail
-from swarmproof.workloads.resources.relations import RELATIONS, WRITING, outcome_of
+from swarmproof.workloads.resources.proof import marker
+from swarmproof.workloads.resources.relations import Relations
 from swarmproof.workloads.resources.routes import Matcher, key_of, matches, shape_of
 
 #: Text that is stored as it is sent; and text that may not be, even if the response repeats it.
 _PLAIN: Final = re.compile(r"[a-z0-9](?:[a-z0-9_-]| (?! )){0,39}(?<! )")
 _REFORMATTED: Final = re.compile(r"\d+[-:./]\d|\s|.*\s$", re.DOTALL)
+#: A number, a duration or a date.
+_TIME: Final = re.compile(r"\d[\d:.T+ -]*[a-zZ]?")
 #: A process remembers so many objects and logins. Reads of older objects are not recorded.
 _MAX_OBJECTS: Final = 200_000
 _MAX_LOGINS: Final = 20_000
 #: Under so many parents, a process reads its first object to see that the id leads to it.
 _VERIFIED_PARENTS: Final = 3
+#: An object is read before and after the first requests of so many links. The reads hold up the user for so long.
+_WATCHED_REQUESTS: Final = 3
+_WATCHED_LINKS: Final = 100
+_MAX_READING_S: Final = 1.0
+#: After these, a request is not expected to have removed anything. A 404 may answer a proxy's second attempt.
+_REFUSALS: Final = frozenset({400, 401, 403, 405, 409, 412, 422, 423, 429})
 #: The value of a request without a declared field. The judge keeps only proved fields.
 _NO_FIELD: Final = {"": None}
+
+
+def outcome_of(response: Any) -> str:
+    status = response.status_code or 0
+    return FAIL if status in _REFUSALS else OK if 200 <= status < 400 else INFO
 
 
 class _Create(Write):
@@ -51,17 +67,15 @@ class _Create(Write):
 
 
 class Observer:
-    """The state of one resource in one process with users."""
+    """The state of one resource in one process with users, during one test."""
 
-    def __init__(self, declared: Declaration) -> None:
+    def __init__(self, declared: Declaration, log: EventLog, relations: Relations) -> None:
         self._declared, self._ledger, self._routes = declared, declared.ledger, declared.routes
         self._matcher = Matcher(declared.routes)
         self._prefixes = {urlsplit(declared.ledger.host or "").path.rstrip("/"), ""}
-        self._field_prefixes = tuple(f"{name}." for name in declared.fields)
-        self._reset()
-
-    def _reset(self) -> None:
-        self._events = recorder.events
+        self._checked = tuple(f"{name}." for name in declared.fields)
+        self._events, self._relations = log, relations
+        self._watched = Counter[notes.Link]()
         self._numbers = itertools.count()
         #: By path, the user that created it here, and the login that it had.
         self._owners: dict[str, tuple[str, Login | None]] = {}
@@ -83,13 +97,13 @@ class Observer:
         return "", path
 
     def owns(self, call: Call) -> bool:
+        """Return whether the path is that of its creates, or of one of its objects."""
         path = self._relative(call.path, call.prefix)[1]
         item = self._matcher.item(path)
         return self._matcher.create(path) is not None or bool(item and not item[1])
 
-    def around(self, call: Call, send: Callable[[], Any], *, is_owned: bool) -> Any:
-        if self._events is not recorder.events:
-            self._reset()
+    def send(self, call: Call, send: Callable[[], Any], *, is_owned: bool) -> Any:
+        """Send the request, and return its response. `is_owned`: some resource owns it."""
         prefix, path = self._relative(call.path, call.prefix)
         base_url, item = call.origin + prefix, self._matcher.item(path)
         key = key_of(item[0]) if item and not item[1] and len(path) <= MAX_KEY_LENGTH else ""
@@ -101,50 +115,59 @@ class Observer:
         if key not in self._owners and matches(self._declared.harmless, f"{call.method} {path}"):
             return send()
         if key and (call.method != "POST" or scope is not None):
-            return self._edit(call, send, key, base_url)
-        if is_owned and item and item[1]:  # a nested resource
+            edit = functools.partial(self._edit, call, send, key, base_url)
+            return edit() if call.method == "DELETE" else self.send_linked(edit, list(self._members(key, call.body())))
+        if item and item[1]:  # unless it is for a nested resource
+            return send() if is_owned else self.send_linked(send, [self._action(call.method, path, *item)])
+        if not (skip := self._unmapped(call.method, path, "the script")):
             return send()
-        return self._unmapped(call, send, path)
-
-    def on_socket(self, method: str, path: str) -> None:
-        if self._events is not recorder.events:
-            self._reset()
-        path, why = self._relative(path, "")[1], "another HTTP client"
-        if method == "POST" and self._matcher.create(path) is not None:
-            self._skip("", notes.NOTHING, f"objects that {why} created")
-        elif target := self._target(method, path):
-            why = f"{why} sent {method} {_shape(path)}"
-            self._skip(*target, why, **self._described(method, path, target[1]))
-
-    def _described(self, method: str, path: str, what: str) -> dict[str, Any]:
-        """Return the kind of a request that cannot be mapped, and whether it is expected to remove objects."""
-        item = self._matcher.item(path)
-        shape = f"{self._routes.item.rstrip('/')}/{_shape(item[1])}" if item and item[1] else _shape(path)
-        is_declared = matches(self._declared.removed_by, f"{method} {path}")
-        if item and item[1] and self._declared.has_default_removals:
-            is_declared = default_removals.is_removing_action(item[1])
-        return {"request": f"{method} {shape}", "removes": is_declared or (method == "DELETE" and what != notes.BELOW)}
-
-    def _target(self, method: str, path: str) -> tuple[str, str] | None:
-        """Return what a request may change that is no create, edit or deletion of one object."""
-        if matches(self._declared.harmless, f"{method} {path}"):
-            return None
-        if item := self._matcher.item(path):
-            return key_of(item[0]), notes.BELOW if item[1] else notes.OBJECT
-        if self._matcher.is_parent(path) and method == "DELETE":
-            return key_of(path), notes.CHILDREN
-        is_collection = self._matcher.is_parent(path) and self._matcher.item(f"{path.rstrip('/')}/0")
-        return ("", notes.ANY) if is_collection and method != "POST" else None
-
-    def _unmapped(self, call: Call, send: Callable[[], Any], path: str) -> Any:
-        if (target := self._target(call.method, path)) is None:
-            return send()
-        why = f"a request that the resource does not know, {call.method} {_shape(path)}"
-        key, what = target
-        response = self._send_with_skip(send, path=key, what=what, why=why, **self._described(call.method, path, what))
-        if what == notes.OBJECT and key not in self._owners and self._is_search(call, response, key):
-            self._skip(key, notes.LISTS, why)
+        response = self._send_noted(send, notes.SKIP, **skip)
+        if key and key not in self._owners and self._is_search(call, response, key):
+            self._skip(key, notes.LISTS, "")
         return response
+
+    def on_other_client(self, method: str, path: str) -> None:
+        """Another client is sending a writing request."""
+        path = self._relative(path, "")[1]
+        if method == "POST" and self._matcher.create(path) is not None:
+            self._skip("", notes.NOTHING, "objects that another HTTP client created")
+        elif matches(self._declared.harmless, f"{method} {path}"):
+            return
+        elif (item := self._matcher.item(path)) and item[1]:
+            self.note(notes.LINKS, mentions=[self._action(method, path, *item)])
+        elif skip := self._unmapped(method, path, "another HTTP client"):
+            self._skip(**skip)
+
+    def _action(self, method: str, path: str, item: str, action: str) -> notes.Mention:
+        declared = notes.EXACT if matches(self._declared.removed_by, f"{method} {path}") else ""
+        link = notes.Link(notes.ACTION, f"{method} {self._routes.item.rstrip('/')}/{_shape(action)}", declared)
+        return notes.Mention(link, key_of(item), group=key_of(item))
+
+    def _members(self, key: str, body: Any) -> Iterator[notes.Mention]:
+        """Any unchecked member of an edit may hide the object."""
+        for name, value in leaves(body):
+            forms = {name, with_value := f"{name}={value}"}
+            declared = notes.EXACT if forms.intersection(self._declared.removed_by) else ""
+            if declared or not (forms.intersection(self._declared.harmless) or f"{name}.".startswith(self._checked)):
+                cause = with_value if value is None or isinstance(value, bool) else name
+                link = notes.Link(notes.EDIT, cause, declared, name, may_expire=bool(_TIME.fullmatch(str(value))))
+                yield notes.Mention(link, key, traits=(trait_of(name, value),))
+
+    def _unmapped(self, method: str, path: str, sender: str) -> dict[str, Any]:
+        """Return the skip for a request to an object, a parent or the collection, if it may change any object."""
+        if matches(self._declared.harmless, f"{method} {path}"):
+            return {}
+        if self._matcher.item(path):
+            key, what = key_of(path), notes.OBJECT
+        elif method == "DELETE" and self._matcher.is_parent(path):
+            key, what = key_of(path), notes.CHILDREN
+        elif method != "POST" and self._matcher.item(f"{path.rstrip('/')}/0"):
+            key, what = "", notes.ANY
+        else:
+            return {}
+        request = f"{method} {_shape(path)}"
+        removes = method == "DELETE" or matches(self._declared.removed_by, f"{method} {path}")
+        return {"path": key, "what": what, "why": f"{sender} sent {request}", "request": request, "removes": removes}
 
     def _is_search(self, call: Call, response: Any, key: str) -> bool:
         """Return whether a POST beside the objects has listed some, without being given a list of them."""
@@ -153,30 +176,59 @@ class Observer:
         is_bulk = any(f"{key.rpartition('/')[0]}/{value}" in self._owners for value in ids)
         return outcome_of(response) == OK and any(isinstance(row, dict) for row in shown) and not is_bulk
 
-    def _send_with_skip(self, send: Callable[[], Any], **values: Any) -> Any:
-        """The note lasts as long as the request, and has its outcome."""
-        if (log := self._events) is None:
+    def send_linked(self, send: Callable[[], Any], mentions: Sequence[notes.Mention]) -> Any:
+        """Note the objects that a request concerns, and see what the first requests of each link do to one of them."""
+        if not mentions:
             return send()
+        links = {mention.link: mention.path for mention in mentions if mention.path in self._owners}
+        links = {link: key for link, key in links.items() if self._watches(link)}
+        before = {key: read for key, read in self._look_at(links.values()).items() if read.status == 200}
+        response = self._send_noted(send, notes.LINKS, mentions=mentions)
+        after = self._look_at(before if outcome_of(response) == OK else ())
+        for link, key in links.items():
+            if key in after and after[key].status in (200, *ABSENT):
+                old, new = before[key].document, after[key].document
+                names = (*self._declared.fields, *marker(old, new))
+                changed = [name for name in names if value_at(old, name) != value_at(new, name)]
+                effect = {"is_absent": after[key].status != 200, "changed": changed}
+                self.note(notes.SEEN, kind=link.kind, cause=link.cause, path=key, **effect)
+        return response
+
+    def _watches(self, link: notes.Link) -> bool:
+        if not link.declared and (link in self._watched or len(self._watched) < _WATCHED_LINKS):
+            self._watched[link] += 1
+        return 0 < self._watched[link] <= _WATCHED_REQUESTS
+
+    def _look_at(self, keys: Collection[str]) -> dict[str, Exchange]:
+        reads = {}
+        with gevent.Timeout(_MAX_READING_S if keys else None, exception=False):
+            for key in dict.fromkeys(keys):
+                if login := self._owners.get(key, ("", None))[1]:
+                    reads[key] = login.get(self._routes.path_of(key))
+        return reads
+
+    def note(self, note: str, **values: Any) -> int | None:
+        """Begin a note, unless the test is over. It is left open if the end of its request is not known."""
+        if self._events is not recorder.events:
+            return None
         self._ledger.writer_for("write", is_edit=True)
-        number, status = notes.begin_note(log, self._ledger.name, notes.SKIP, **values), INFO
+        return notes.begin_note(self._events, self._ledger.name, note, **values)
+
+    def _send_noted(self, send: Callable[[], Any], note: str, **values: Any) -> Any:
+        """The note lasts as long as the request, and has its outcome."""
+        number, status = self.note(note, **values), INFO
         try:
             status = outcome_of(response := send())
             return response
         finally:
-            if log is recorder.events:
-                log.complete(number, status)
+            if number is not None and self._events is recorder.events:
+                self._events.complete(number, status)
 
-    def _skip(self, key: str, what: str, why: str, fields: Sequence[str] = (), **more: Any) -> None:
-        mark = (key, what, why, *fields)
-        if self._events is None or self._events is not recorder.events or mark in self._noted:
-            return
-        if len(self._noted) < _MAX_OBJECTS:
-            self._noted.add(mark)
-        self._ledger.writer_for("write", is_edit=True)
-        # Left open, because its end is not known.
-        notes.begin_note(
-            self._events, self._ledger.name, notes.SKIP, path=key, what=what, why=why, fields=list(fields), **more
-        )
+    def _skip(self, path: str, what: str, why: str, fields: Sequence[str] = (), **more: Any) -> None:
+        if (mark := (path, what, why, *fields)) not in self._noted:
+            if len(self._noted) < _MAX_OBJECTS:
+                self._noted.add(mark)
+            self.note(notes.SKIP, path=path, what=what, why=why, fields=list(fields), **more)
 
     def _values(self, body: Any) -> dict[str, Any]:
         values = {name: value_at(body, name) for name in self._declared.fields}
@@ -223,7 +275,7 @@ class Observer:
             login = self._learn(call, response, base_url, str(ref))
             self._remember(key, user, login)
             if key:
-                RELATIONS.created(self._declared, key, str(ref), [scope[name] for name in routes.scope], body)
+                self._relations.created(self._declared, key, str(ref), [scope[name] for name in routes.scope], body)
             if (parent := tuple(scope[name] for name in routes.scope)) not in self._parents:
                 self._first_under(parent, login, ref=str(ref), scope=scope, body=body, document=document)
         if key:
@@ -248,8 +300,7 @@ class Observer:
         routes = self._routes
         if not parent or self._ledger.within_s or not (assigned := routes.assigned_in(document)):
             return
-        with login.session() as session:
-            read = Api(session, login.base_url).send("GET", routes.item_path(scope | assigned))
+        read = login.get(routes.item_path(scope | assigned))
         if read.status == 404 or (read.ok and routes.assigned_in(read.document) not in (None, assigned)):
             self._skip("", notes.DOUBT, f"the id of a new object does not lead to it; check id=: {read}")
 
@@ -260,10 +311,6 @@ class Observer:
             self._skip(key, notes.FIELDS, notes.SHARED)
         if call.method != "DELETE":
             self._check_body(call.method, key, body, values)
-            if members := dict(self._other_members(call.method, key, body)):
-                send = functools.partial(
-                    self._send_with_skip, send, path=key, what=notes.MEMBERS, why="", members=members
-                )
         elif call.has_query:
             self._skip(key, notes.FIELDS, notes.QUERY)
         response = None
@@ -276,7 +323,7 @@ class Observer:
             if self._in_flight[key] <= 0:
                 del self._in_flight[key]
             is_done = response is not None and 200 <= (response.status_code or 0) < 300
-            RELATIONS.edited(self._declared, key, body, is_certain=is_done)
+            self._relations.update(self._relations.item(key, self._declared), body, replaces=is_done)
             if response is None:
                 self._qualify(call, None, key, values, None)
         status = response.status_code or 0
@@ -289,20 +336,6 @@ class Observer:
             if call.method == "DELETE" and self._routes.chosen:
                 self._owners.pop(key, None)
         return response
-
-    def _other_members(self, method: str, key: str, body: Any) -> Iterator[tuple[str, tuple[str, str]]]:
-        """Any unchecked member may hide the object. Yield each, with its form in a declaration and its trait."""
-        declared = self._declared
-        for name, value in leaves(body):
-            forms = {name, with_value := f"{name}={value}"}
-            is_open = forms.isdisjoint(declared.harmless) and not f"{name}.".startswith(self._field_prefixes)
-            if forms.intersection(declared.removed_by) or (
-                is_open and declared.has_default_removals and default_removals.is_hiding_member(name, value)
-            ):
-                self._skip(key, notes.HIDDEN, f"a {method} sent {redact(name)}, which may hide an object")
-            elif is_open:
-                cause = with_value if value is None or isinstance(value, bool) else name
-                yield name, (cause, trait_of(name, value))
 
     def _check_body(self, method: str, key: str, body: Any, values: Mapping[str, Any]) -> None:
         """Note what an edit may change besides the fields that it sends."""

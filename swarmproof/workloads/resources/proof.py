@@ -1,8 +1,8 @@
 """Proves on the live application what the checks of a resource rely on. It does not import Locust.
 
 Two objects are created. One is edited field by field and then deleted; the other is the control, which shows that the
-login can still read when the first is absent. A third shows whether ids are reused. All are deleted in the end,
-the control twice, to learn whether a DELETE notices that its object is missing.
+login can still read when the first is absent. A third shows whether ids are reused. The control is deleted twice, to
+learn whether a DELETE notices that its object is missing. The caller cleans up what remains.
 """
 
 import time
@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from swarmproof.workloads.resources.api import Api, Exchange
+from swarmproof.workloads.resources.api import ABSENT, Api, Exchange
 from swarmproof.workloads.resources.documents import (
     MISSING,
     is_token,
@@ -36,7 +36,6 @@ NOT_ABSENT: Final = "a deleted object does not look absent"
 
 #: It fits a signed 32-bit column.
 _FAR_ID: Final = 2_147_480_021
-_ABSENT: Final = (403, 404, 410)
 _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
 #: With `within_s`, a read is repeated so often until it shows the latest request.
 _POLLS: Final = 10
@@ -76,12 +75,8 @@ class ResourceProof:
     reuses_ids: bool = False
     #: A DELETE of a missing object is refused, so one that succeeds shows that its object still existed.
     delete_needs_object: bool = False
-    #: Other members of the responses that equalled the id. Only objects under another parent can tell them apart.
-    id_twins: list[str] = field(default_factory=list)
     etag: str = NO_ETAG
     requests: int = 0
-    #: The paths of the objects that could not be deleted.
-    left_behind: list[str] = field(default_factory=list)
     #: The status of each field's latest update.
     update_statuses: dict[str, int] = field(default_factory=dict)
 
@@ -89,47 +84,24 @@ class ResourceProof:
     def ok(self) -> bool:
         return not self.failure
 
-    def shows_absence(self, status: int, document: Any) -> bool:
+    def shows_absence(self, read: Exchange) -> bool:
         """Return whether a read says that there is no such object. Believe it only if a control object is readable."""
-        if self.deleted_marker and status == 200:
-            shown = dict(leaves(document))
+        if self.deleted_marker and read.status == 200:
+            shown = dict(leaves(read.document))
             return all(shown.get(path) != alive for path, alive in self.deleted_marker.items())
-        return status in (404, 410) or 200 != status == self.absent_status
+        return read.status in (404, 410) or 200 != read.status == self.absent_status
+
+    def shows_object(self, read: Exchange) -> bool:
+        return read.status == 200 and isinstance(read.document, dict) and not self.shows_absence(read)
 
 
-def prove_resource(
-    session: Any,
-    base_url: str,
-    item: str,
-    *,
-    create: str,
-    fields: Sequence[str],
-    example: Callable[[], Any],
-    id: str | Sequence[str] = "id",
-    update: str | None = None,
-    scope: Mapping[str, Any] | None = None,
-    within_s: float | None = None,
-    watch: Callable[["Objects"], None] = lambda _: None,
-) -> ResourceProof:
-    """Prove one resource with about 13 requests, and two for each field.
-
-    `session` is a `requests.Session` that is logged in. `item`, `create`, `fields`, `id` and `update` are as for
-    `Resource`. `example()` returns a new JSON body for a create, and `scope` fills the create path's placeholders.
-    `watch` is given the objects before any exists, for a caller that may interrupt the proof.
-    Raises TypeError or ValueError for invalid arguments, and what `example` raises; never for what the server does.
-    """
-    routes = Routes(item, create, id)
-    if lacking := [name for name in routes.scope if name not in (scope or {})]:
-        raise ValueError(f"scope= must give a value for {', '.join(lacking)}")
-    objects = Objects(Api(session, base_url), routes, example, scope or {}, within_s)
-    watch(objects)
+def prove_resource(objects: "Objects", fields: Sequence[str], update: str | None = None) -> ResourceProof:
+    """Prove one resource with about 13 requests, and two for each field. Raises only what its `example` raises."""
     prover = _Prover(objects, update)
     try:
         prover.prove(fields)
     except Unproved as error:
-        prover.result.failure, prover.result.failure_status = str(error), error.status
-    finally:
-        prover.result.left_behind = objects.clean_up()
+        prover.result.failure, prover.result.failure_status = str(error), error.reply.status
     prover.result.requests = objects.api.requests
     return prover.result
 
@@ -139,7 +111,7 @@ class Unproved(Exception):
 
     def __init__(self, what: str, reply: Exchange) -> None:
         super().__init__(f"{what}: {reply}" if what else str(reply))
-        self.reply, self.status = reply, reply.status
+        self.reply = reply
 
 
 @dataclass
@@ -149,16 +121,20 @@ class Object:
     values: dict[str, Any]
     path: str
     body: Any
-    created: Exchange
     read: Exchange
 
 
 class Objects:
-    """Creates, edits and deletes swarmproof's own objects. No other object is ever changed."""
+    """Creates, edits and deletes swarmproof's own objects. No other object is ever changed.
+
+    `example()` returns a new JSON body for a create, and `scope` fills the placeholders of the create path.
+    """
 
     def __init__(
         self, api: Api, routes: Routes, example: Callable[[], Any], scope: Mapping[str, Any], within_s: float | None
     ) -> None:
+        if lacking := [name for name in routes.scope if name not in scope]:
+            raise ValueError(f"scope= must give a value for {', '.join(lacking)}")
         self.api, self.routes, self._example, self._scope, self._within_s = api, routes, example, scope, within_s
         #: The paths of those that are known to be ours, and not yet deleted.
         self.alive: list[str] = []
@@ -206,7 +182,7 @@ class Objects:
         if not self._is_same(reply, read.document):
             raise Unproved("the id leads to another object; check id=", read)
         self.alive.append(path)
-        return Object(values, path, body, reply, read)
+        return Object(values, path, body, read)
 
     def _is_same(self, reply: Exchange, document: Any) -> bool:
         shown = self.routes.assigned_in(document)
@@ -254,7 +230,6 @@ class _Prover:
         result, objects = self.result, self._objects
         control, subject = objects.create(), objects.create()
         result.operations += [CREATE, READ]
-        result.id_twins = sorted(self._twins(control) & self._twins(subject))
         first = subject.read
         for name in fields:
             if name in objects.routes.ids:
@@ -276,10 +251,6 @@ class _Prover:
         else:
             result.unproved[UPDATE] = "no field reads back" if fields else "no fields are declared"
         self._try_delete(subject, control)
-
-    def _twins(self, one: Object) -> set[str]:
-        ids, reply = self._objects.routes.ids, one.created.document
-        return {path for path, value in leaves(reply) if ids and path not in ids and value == value_at(reply, ids[-1])}
 
     def _update(self, subject: Object, name: str, value: Any, if_match: str = "") -> Exchange:
         method = self._methods[0]
@@ -350,27 +321,21 @@ class _Prover:
             result.unproved[DELETE] = str(reply)
             return
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
-        if read.status == 200 and self._is_another(subject, read):
-            result.operations.append(DELETE)  # under load, the id was given away at once
-            result.reuses_ids, result.absent_status = True, 404
-            objects.create()
-            self._try_second_delete(control)
-            return
-        if read.status == 200:
+        is_reused = read.status == 200 and self._is_another(subject, read)  # under load, the id is given away at once
+        if read.status == 200 and not is_reused:
             result.deleted_marker = marker(subject.read.document, read.document)
-        if not (read.status in _ABSENT or result.deleted_marker):
+        if not (is_reused or read.status in ABSENT or result.deleted_marker):
             result.unproved[DELETE] = f"{NOT_ABSENT}: {read}"
             if read.document == subject.read.document:
                 objects.deletes_in_vain = True
                 objects.alive.append(subject.path)
             return
-        result.absent_status = read.status
-        other = self._objects.send("GET", control.path)
-        if other.status != 200 or result.shows_absence(other.status, other.document):
+        result.absent_status = 404 if is_reused else read.status
+        if not result.shows_object(other := objects.send("GET", control.path)):
             raise Unproved("after one object was deleted, another cannot be read", other)
         result.operations.append(DELETE)
         if objects.routes.assigned:
-            result.reuses_ids = objects.create().path == subject.path
+            result.reuses_ids = objects.create().path == subject.path or is_reused
         self._try_second_delete(control)
 
     def _try_second_delete(self, control: Object) -> None:
@@ -381,9 +346,8 @@ class _Prover:
         ids = {name: str(control.values[name]) for name in objects.routes.assigned[-1:]}
         far = {name: _FAR_ID for name, one in ids.items() if one.isdecimal() and int(one) < _FAR_ID // 2}
         path = objects.routes.item_path({**control.values, **({} if result.deleted_marker else far)})
-        read = objects.read(path, lambda one: result.shows_absence(one.status, one.document))
-        if result.shows_absence(read.status, read.document):
-            result.delete_needs_object = objects.delete(path).status in _ABSENT
+        if result.shows_absence(objects.read(path, result.shows_absence)):
+            result.delete_needs_object = objects.delete(path).status in ABSENT
 
     def _is_another(self, subject: Object, read: Exchange) -> bool:
         marks = [(path, value) for path, value in leaves(subject.read.document) if is_token(value)]

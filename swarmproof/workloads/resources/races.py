@@ -51,12 +51,7 @@ _BUSY: Final = (429, 503)
 _MAX_SHOWN_BODY: Final = 300
 
 _Request = tuple[str, Any, str]
-
-
-class _Suspect(NamedTuple):
-    pair: tuple[Exchange, Exchange]
-    #: Given a later read, says what is wrong with it, or returns "".
-    wrong: Callable[[Exchange], str]
+_Pair = tuple[Exchange, Exchange]
 
 
 @dataclass
@@ -106,21 +101,22 @@ class Budget:
         return Allowance(min(RACE_S, share_s / 2), min(MAX_RACE_S, left_s))
 
 
-class Races:
+class Race:
     """`second` is a session of its own, so that each request of a pair has a connection."""
 
-    def __init__(self, objects: Objects, second: Api, proof: ResourceProof, within_s: float | None) -> None:
+    def __init__(self, race: str, objects: Objects, second: Api, proof: ResourceProof, within_s: float | None) -> None:
         self._objects, self._second, self._proof = objects, second, proof
         self._method = proof.update or ""
         self._confirm_s = max(CONFIRM_S, within_s or 0)
         self._subject: Object | None = None
         self._update_s = 0.0
-        self._result, self._suspects = RaceResult(""), list[_Suspect]()
+        self._result = RaceResult(race, why_not=self._why_not(race))
+        #: The pairs that look wrong, with the values that their updates sent.
+        self._suspects: list[tuple[_Pair, dict[str, Any]]] = []
 
-    def run(self, race: str, allowance: Allowance) -> RaceResult:
+    def run(self, allowance: Allowance) -> RaceResult:
         """Raises what the script's `example` raises."""
-        result = self._result = RaceResult(race, why_not=self._why_not(race))
-        self._suspects, self._subject = [], None
+        result, race = self._result, self._result.race
         attempt = {FIELD_RACE: self._fields, DELETE_RACE: self._delete, ETAG_RACE: self._etag}[race]
         began = time.monotonic()
         if not allowance.most_s:
@@ -137,7 +133,7 @@ class Races:
                 attempt()
         except Unproved as error:
             result.problem = str(error)
-            if error.reply.method == "GET" and self._proof.shows_absence(error.status, error.reply.document):
+            if error.reply.method == "GET" and self._proof.shows_absence(error.reply):
                 self._explain_absence(error.reply)
         if result.pairs >= MIN_PAIRS:
             result.busy_pairs = 0
@@ -150,7 +146,7 @@ class Races:
         gevent.sleep(self._confirm_s)
         read, alive = self._objects.send("GET", first.path), self._objects.alive
         seen = f"GET {redact(first.path)} returned {first.status}, and {self._confirm_s:g} s later"
-        if read.status == 200 and not self._proof.shows_absence(read.status, read.document):
+        if self._proof.shows_object(read):
             self._result.problem = f"{seen} the object; if new objects appear late, pass within="
             alive += [] if first.path in alive else [first.path]
         else:
@@ -190,7 +186,7 @@ class Races:
             self._subject = self._objects.create()
         return self._subject
 
-    def _pair(self, one: Object, first: _Request, second: _Request) -> tuple[Exchange, Exchange] | None:
+    def _pair(self, one: Object, first: _Request, second: _Request) -> _Pair | None:
         """Return the exchanges in the order of the arguments; None if they did not overlap."""
         result = self._result
         delay_s = self._update_s * _DELAYS[result.tried % len(_DELAYS)]
@@ -219,7 +215,7 @@ class Races:
         result.problem = result.problem or "the requests did not overlap"
         return None
 
-    def _count(self, pair: tuple[Exchange, Exchange], is_decided: bool) -> bool:
+    def _count(self, pair: _Pair, is_decided: bool) -> bool:
         """Return whether the pair's result is to be checked."""
         if is_decided:
             self._result.pairs += 1
@@ -241,20 +237,20 @@ class Races:
         names = [fields[(self._result.tried // 2 + place) % len(fields)] for place in (0, 1)]
         pair = self._pair(one, self._update(one, names[0]), self._update(one, names[1]))
         read = self._reread(one)
-        if pair is None or not self._count(pair, _one_won(pair) or all(each.ok for each in pair)):
-            return
-        done = [(name, value_at(each.sent, name)) for name, each in zip(names, pair, strict=True) if each.ok]
+        if pair and self._count(pair, _one_won(pair) or all(each.ok for each in pair)):
+            sent = {name: value_at(each.sent, name) for name, each in zip(names, pair, strict=True) if each.ok}
+            if self._wrong(pair, sent, read):
+                self._suspects.append((pair, sent))
+                self._subject = None
 
-        def wrong(read: Exchange) -> str:
-            lost = [(name, value) for name, value in done if value_at(read.document, name) != value]
-            if read.status != 200 or not lost:
-                return ""
-            name, value = lost[0]
-            return f"returned {_shown({name: value_at(read.document, name)})}, not {_shown({name: value})}"
-
-        if wrong(read):
-            self._suspects.append(_Suspect(pair, wrong))
-            self._subject = None
+    def _wrong(self, pair: _Pair, sent: dict[str, Any], read: Exchange) -> str:
+        """A read must show the values of the updates, and after a deletion it must not."""
+        for name, value in sent.items() if self._proof.shows_object(read) else ():
+            if pair[1].method == "DELETE":
+                return f"returned 200 with {_shown(sent)}" if value_at(read.document, name) == value else ""
+            if (shown := value_at(read.document, name)) != value:
+                return f"returned {_shown({name: shown})}, not {_shown({name: value})}"
+        return ""
 
     def _delete(self) -> None:
         one, name = self._objects.create(), self._proof.fields[0]
@@ -262,20 +258,10 @@ class Races:
         if pair is None or not self._count(pair, pair[1].ok or _one_won(pair)) or not pair[1].ok:
             self._objects.delete(one.path)  # now, because its id may be used again
             return
-        value = value_at(pair[0].sent, name)
-
-        def wrong(read: Exchange) -> str:
-            exists = read.status == 200 and not self._proof.shows_absence(read.status, read.document)
-            return (
-                f"returned 200 with {_shown({name: value})}"
-                if exists and value_at(read.document, name) == value
-                else ""
-            )
-
-        read = self._objects.send("GET", one.path)
-        if wrong(read):
-            self._suspects.append(_Suspect(pair, wrong))
-        elif self._proof.shows_absence(read.status, read.document):
+        sent, read = {name: value_at(pair[0].sent, name)}, self._objects.send("GET", one.path)
+        if self._wrong(pair, sent, read):
+            self._suspects.append((pair, sent))
+        elif self._proof.shows_absence(read):
             self._objects.alive.remove(one.path)
         elif read.status != 200:
             self._result.pairs -= 1
@@ -302,22 +288,22 @@ class Races:
     def _confirm(self) -> None:
         if self._suspects:
             gevent.sleep(self._confirm_s)
-        for pair, wrong in self._suspects:
+        for pair, sent in self._suspects:
             read = self._objects.send("GET", pair[0].path)
-            if what := wrong(read):
+            if what := self._wrong(pair, sent, read):
                 self._report(pair, what)
-            elif read.status != 200 and not self._proof.shows_absence(read.status, read.document):
+            elif read.status != 200 and not self._proof.shows_absence(read):
                 self._result.pairs, self._result.problem = 0, f"a suspicious object could not be read again: {read}"
         self._result.pairs = max(self._result.pairs, self._result.violations)
 
-    def _report(self, pair: tuple[Exchange, Exchange], what: str) -> None:
+    def _report(self, pair: _Pair, what: str) -> None:
         self._result.violations += 1
         if not self._result.example:
             lines = [_line(one) for one in sorted(pair, key=lambda one: one.call_ns)]
             self._result.example = {"requests": lines, "result": f"GET {redact(pair[0].path)} {what}"}
 
 
-def _one_won(pair: tuple[Exchange, Exchange], refusals: tuple[int, ...] = _CONFLICTS) -> bool:
+def _one_won(pair: _Pair, refusals: tuple[int, ...] = _CONFLICTS) -> bool:
     return any(won.ok and lost.status in refusals for won, lost in (pair, pair[::-1]))
 
 

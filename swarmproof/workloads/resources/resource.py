@@ -9,14 +9,13 @@ from typing import Any
 
 from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.ledger.ledger import Ledger, check_function
-from swarmproof.workloads.resources.clients import WATCHERS, watch_clients
+from swarmproof.workloads.resources.clients import WRITING
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import token
 from swarmproof.workloads.resources.final_steps import ResourceProofs, register
 from swarmproof.workloads.resources.logins import mail
-from swarmproof.workloads.resources.observer import Observer
-from swarmproof.workloads.resources.relations import RELATIONS, WRITING
 from swarmproof.workloads.resources.routes import Routes, is_template
+from swarmproof.workloads.resources.traffic import watch_clients
 
 
 class Resource:
@@ -37,7 +36,7 @@ class Resource:
 
     `parent` maps each member that names a parent, whose deletion removes the object, to its path or `Resource`.
     `removed_by` lists further requests and members of edits that remove objects, such as "POST /notes/{id}/archive" or
-    "archived=True", and `harmless` those that do not. By default, English names such as these two are recognized.
+    "archived=True", and `harmless` those that do not. By default, swarmproof observes what they do.
 
     Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
@@ -60,7 +59,7 @@ class Resource:
         races: bool = True,
         name: str | None = None,
         parent: "Mapping[str, str | Resource] | None" = None,
-        removed_by: Sequence[str] | None = None,
+        removed_by: Sequence[str] = (),
         harmless: Sequence[str] = (),
     ) -> None:
         self.path = path
@@ -72,9 +71,8 @@ class Resource:
             check_function("scope", scope, "client")
             check_function("login", login, "client")
             body = _with_scope(example)
-            removals = () if removed_by is None else _causes("removed_by", removed_by)
-            effects = _parents(parent), removals, _causes("harmless", harmless), removed_by is None
-            if both := set(removals) & set(harmless):
+            effects = _parents(parent), _causes("removed_by", removed_by), _causes("harmless", harmless)
+            if both := set(removed_by) & set(harmless):
                 raise ValueError(f"{min(both)!r} is in both removed_by= and harmless=")
             ledger = _ResourceLedger(
                 sys._getframe(1).f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused
@@ -86,8 +84,6 @@ class Resource:
         ledger.harmless = tuple(harmless)
         declared = Declaration(ledger, routes, tuple(fields), update, body, scope, list, login, races, *effects)
         register(declared)
-        WATCHERS[self.name] = Observer(declared)
-        WATCHERS[""] = WATCHERS.pop("", RELATIONS)  # the last is the outermost
         watch_clients()
         mail()
 

@@ -45,6 +45,9 @@ class Routes:
     def item_path(self, values: Mapping[str, Any]) -> str:
         return _filled(self.item, values)
 
+    def path_of(self, key: str) -> str:
+        return quote(key) + "/" * self.item.endswith("/")
+
     def assigned_in(self, reply: Any) -> dict[str, str] | None:
         """Return the placeholders that the response to a create fills; None if it lacks one."""
         found = [value_at(reply, path) for path in self.ids]

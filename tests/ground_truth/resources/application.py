@@ -60,7 +60,7 @@ class Request:
             return 429, {}
         if self.has("hiccups") and self.count(self.method) in (1, 3):
             return self.unavailable()
-        if self.name in ("orgs", "folders"):  # the script plays the part of their cascades
+        if self.name in ("orgs", "folders"):  # the script names what their cascades remove
             if self.headers.get("X-Refuse"):
                 return 409, {}
             return (201, {"id": self.count("folders")}) if self.method == "POST" else (204, None)
@@ -223,6 +223,9 @@ class Handler(BaseHTTPRequestHandler):
                     self.path = f"/{name}/{key}/_damage/{kind}"
                 request = Request(self, body)
                 status, document = request.answer()
+                if removed := self.headers.get("X-Removes"):
+                    self.path = removed
+                    Request(self, body).delete(removed.rpartition("/")[2])
                 if request.has("etag") and isinstance(document, dict) and "version" in document:
                     headers["ETag"] = f'"{document["version"]}"'
             if isinstance(document, dict):

@@ -24,9 +24,6 @@ _HOLDS, _FAILS = (dict.fromkeys(("fields", "delete", "etag"), verdict) for verdi
 
 _WITH_SCOPE = {"scope": lambda client: {"folder": 7}, "example": lambda scope: {"title": "own", **scope}}
 _ONE_FIELD = {"fields": ["body"], "example": lambda: {"title": "own"}}
-#: These cases rely on the English words that `removed_by=` replaces, so they cannot be renamed.
-_BY_DEFAULT = {"removed_by": None}
-_WITHOUT_WORDS = {"removed_by": []}
 
 #: These run with workers and in the web UI too.
 CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
@@ -85,14 +82,14 @@ CASES = {
         f"cascade-{way}": Case("cascade", says=f"3 objects of cascade-{way}: ")
         for way in ("grandparent", "collection", "upper", "alias", "children", "moved")
     },
-    "cascade-purge": Case("cascade", "unknown", 'removed_by=["POST /folders/{id}/purge"]', _WITHOUT_WORDS),
-    "default-purge": Case("cascade", says="3 objects of default-purge: ", options=_BY_DEFAULT),
-    "default-single": Case("cascade_once", options=_BY_DEFAULT),
-    "default-hidden": Case("hide_some", options=_BY_DEFAULT),
-    "default-hidden-lossy": Case("hide_some", "invalid", options=_BY_DEFAULT),
-    "default-actions": Case("archive", says="/default-actions/{id}/archive", options=_BY_DEFAULT),
+    "cascade-purge": Case("cascade", says="3 objects of cascade-purge: "),
+    "cascade-single": Case("cascade_once"),
+    "soft-single": Case("cascade_once"),
+    "late-several": Case("cascade"),
+    "late-purge": Case("cascade", "unknown", 'removed_by=["POST /folders/{id}/purge"]'),
+    "late-single": Case("cascade_once", "unknown", 'removed_by=["DELETE /folders/{id}"]'),
+    "declared-request": Case("cascade_once", options={"removed_by": ["DELETE /folders/{id}"]}),
     "declared-purge": Case("cascade", options={"removed_by": ["POST /folders/{id}/purge"]}),
-    "cascade-single": Case("cascade_once", "unknown", 'parent={"folder_id": "/folders/{id}"}', _WITHOUT_WORDS),
     "declared-single": Case("cascade_once", options={"parent": {"folder_id": "/folders/{id}"}}),
     "quantities": Case("lose_with_quantity", "invalid"),
     "declared-quantities": Case("lose_with_quantity", "invalid", options={"parent": {}}),
@@ -105,7 +102,10 @@ CASES = {
     "absent-before": Case("read_damage_and_cascade", "unknown", "3 objects may be lost"),
     "intact-before": Case("read_damage_and_cascade", says="3 objects of intact-before: "),
     "shown": Case("publish_and_lose", "invalid"),
-    "hidden-all": Case("hide_all", "unknown", 'removed_by=["isArchived=True"]', _WITHOUT_WORDS),
+    "hidden": Case("hide_some"),
+    "hidden-lossy": Case("hide_some", "invalid"),
+    "hidden-all": Case("hide_all", "unknown", "12 of 12 objects"),
+    "late-hidden": Case("hide_some", "unknown", 'removed_by=["isArchived=True"]'),
     "declared-hidden": Case("hide_some", options={"removed_by": ["isArchived=True"]}),
     "declared-hidden-lossy": Case("hide_some", "invalid", options={"removed_by": ["isArchived=True"]}),
     "stars": Case("unstar_and_lose", "invalid"),
@@ -123,14 +123,12 @@ CASES = {
     "patches": Case("send_json_patch", says="no JSON object"),
     "others": Case("other_client", says="another HTTP client"),
     "actions": Case("archive", options={"removed_by": ["POST /actions/{id}/archive"]}),
-    "actions-undeclared": Case(
-        "archive", "unknown", 'removed_by=["POST /actions-undeclared/{id}/archive"]', _WITHOUT_WORDS
-    ),
+    "actions-undeclared": Case("archive", says="/actions-undeclared/{id}/archive"),
     "declared-comment": Case("comment_once_and_lose", "invalid", options={"harmless": ["POST /{any}/{id}/comments"]}),
     "searches": Case("search_and_lose", "invalid"),
     "bulk": Case("delete_in_bulk", "unknown", 'harmless=["POST /bulk/drop"]'),
     "comments": Case("comment_and_lose", "invalid"),
-    "comment": Case("comment_once_and_lose", "unknown", "perhaps by the script"),
+    "comment": Case("comment_once_and_lose", "unknown", 'harmless=["POST /comment/{id}/comments"]'),
     "given-ids": Case("choose_id"),
     "cached-then-deleted": Case("read_cached_and_delete", "unknown", "they may be lost"),
     "cleared": Case("clear", "unknown", "DELETE /cleared"),
@@ -138,7 +136,6 @@ CASES = {
     "unused": Case("nothing", "unknown", "created no object"),
 }
 
-RENAMABLE = [name for name, case in CASES.items() if case.options is not _BY_DEFAULT]
 _SEGMENTS = ("orgs", "folders", "items", "notes", "children", "purge", "archive", "star", "comments", "search", "drop")
 _MEMBERS = ("title", "body", "state", "folder", "folder_id", "quantity", "kind", "published", "isArchived", "deleted")
 rename = Renaming([*CASES, *_SEGMENTS, *_MEMBERS])

@@ -1,14 +1,20 @@
 """Simulated scripts in which all ids count from 1, and so collide with each other and with quantities."""
 
+import json
 import random
 from collections import Counter
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
+from swarmproof.judge.checker import Asked
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.workloads.resources import relations
+from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.workloads.resources import observer, traffic
+from swarmproof.workloads.resources.clients import Call
 from swarmproof.workloads.resources.declaration import Declaration
+from swarmproof.workloads.resources.routes import Routes
 from tests.ground_truth.renaming import Renaming
 from tests.ground_truth.values.test_model import Story
 
@@ -17,34 +23,38 @@ TURNS = 300
 
 
 class Simulation(Story):
-    """It is also the event log of `relations`."""
+    """It is also the event log, and the login with which objects are read."""
 
-    def __init__(self, seed, is_declared):
+    def __init__(self, monkeypatch, seed, is_declared):
         super().__init__()
         self.reuses_ids = seed % 2
         self.rng, self.rename = random.Random(seed), Renaming([*PARENTS, "place", "quantity"], seed)
         parents = {self.rename("place"): self.rename("/folders/{id}")} if is_declared else None
-        self.declared = Declaration(
-            SimpleNamespace(name="orders"), SimpleNamespace(chosen=None), ("a",), *[None] * 5, False, parents
-        )
+        ledger = SimpleNamespace(name="orders", host=None, writer_for=lambda *_, **__: None)
+        routes = Routes(self.rename("/notes/{id}"), self.rename("POST /notes"))
+        self.declared = Declaration(ledger, routes, ("a",), *[None] * 5, False, parents)
         self.rows, self.counts = {name: {} for name in PARENTS}, Counter()
         proof = {"fields": ["a"], "operations": ["delete"], "delete_needs_object": True, "ignored_by_create": []}
         self.add("resource", {"note": notes.PROOF, "dropped": {}, "unproved": {}, **proof})
         self.add("resource", {"note": notes.PLAN, "has_links": True})
+        monkeypatch.setattr(observer, "recorder", SimpleNamespace(events=self))
+        monkeypatch.setattr(observer.Observer, "_edit", lambda _self, _call, send, *_: send())
+        monkeypatch.setattr(traffic, "RESOURCES", {"orders": self.declared})
+        self.traffic = traffic.Traffic(self)
 
     def invoke(self, _client, _model, what, _name, value, **_):
         self.add(what, value)
 
-    def complete(self, *_):
-        """Every request succeeds."""
+    def get(self, path):
+        return SimpleNamespace(status=200 if int(path.rpartition("/")[2]) in self.rows["notes"] else 404, document={})
 
-    def send(self, watcher, method, path, body=None, reply=None):
-        call = SimpleNamespace(method=method, path=path, body=lambda: body, document=lambda _: reply)
-        watcher.around(call, lambda: SimpleNamespace(status_code=201 if reply else 204), is_owned=False)
+    def send(self, method, path, body=None, reply=None, effect=lambda: None):
+        response = SimpleNamespace(status_code=201 if reply else 204, content=json.dumps(reply))
+        self.traffic.send(Call(None, {"json": body}, method, "", "", path, False), lambda: effect() or response)
 
-    def create(self, watcher, name):
+    def create(self, name):
         if (parent := PARENTS[name]) and not self.rows[parent]:
-            self.create(watcher, parent)
+            self.create(parent)
         is_reused = self.reuses_ids and name != "notes"
         self.counts[name] = (max(self.rows[name], default=0) if is_reused else self.counts[name]) + 1
         number, place = self.counts[name], parent and self.rng.choice(list(self.rows[parent])[-3:])
@@ -52,9 +62,10 @@ class Simulation(Story):
         path, body = self.rename(f"/{name}"), self.rename.members({"place": place, "quantity": self.rng.randint(1, 5)})
         if name == "notes":
             self.write(f"r{number}", {"a": "new"}, id=f"{path}/{number}")
-            watcher.created(self.declared, f"{path}/{number}", f"r{number}", [], body)
+            self.traffic._observers[self.declared]._remember(f"{path}/{number}", "", self)
+            self.traffic._relations.created(self.declared, f"{path}/{number}", f"r{number}", [], body)
         else:
-            self.send(watcher, "POST", path, body, {"id": number})
+            self.send("POST", path, body, {"id": number})
 
     def remove(self, name, number):
         del self.rows[name][number]
@@ -63,14 +74,13 @@ class Simulation(Story):
                 self.remove(child, other)
 
     def verdict(self, damage):
-        watcher = relations.Relations()
         for turn in range(TURNS):
             name = self.rng.choices(list(PARENTS), (2, 2, 4, 12))[0]
             if self.rng.random() > 0.12 or not self.rows[name]:
-                self.create(watcher, name)
+                self.create(name)
             else:
-                self.remove(name, number := self.rng.choice(list(self.rows[name])))
-                self.send(watcher, "DELETE", path := self.rename(f"/{name}/{number}"))
+                number = self.rng.choice(list(self.rows[name]))
+                self.send("DELETE", path := self.rename(f"/{name}/{number}"), effect=partial(self.remove, name, number))
                 if name == "notes":
                     self.delete(path)
             if damage == "wipe" and turn >= TURNS // 2 and self.rows["notes"]:
@@ -90,9 +100,27 @@ class Simulation(Story):
 def test_no_verdict_is_wrong_and_few_are_unknown(monkeypatch, damage, right, is_declared, seeds):
     verdicts = Counter()
     for seed in range(seeds):
-        monkeypatch.setattr(
-            relations, "recorder", SimpleNamespace(events=(simulation := Simulation(seed, is_declared)))
-        )
-        verdicts[simulation.verdict(damage)] += 1
+        verdicts[Simulation(monkeypatch, seed, is_declared).verdict(damage)] += 1
     assert verdicts.keys() <= {right, "unknown"}
     assert verdicts[right] >= seeds * 4 // 5
+
+
+@pytest.mark.parametrize(
+    ("value", "missing", "fault_after", "verdict"),
+    [
+        (30, range(10), None, "unknown"),
+        ("2030-01-01T10:00:00Z", range(10), 3, "unknown"),
+        (30, range(10), 9, "invalid"),
+        (30, range(5, 10), None, "invalid"),
+        ("red", range(10), None, "invalid"),
+    ],
+)
+def test_the_oldest_objects_may_have_expired_unless_a_fault_followed(monkeypatch, value, missing, fault_after, verdict):
+    story, table, faults = Simulation(monkeypatch, 0, False), {}, []
+    for number in range(20):
+        story.write(f"r{number}", {"a": "new"}, id=(path := story.rename(f"/notes/{number}")))
+        story.send("PATCH", path, {"dauer": value})
+        table |= {} if number in missing else {path: {"a": "new"}}
+        if number == fault_after:
+            faults.append(FaultPeriod("kill app", story.now, story.now, story.now))
+    assert story.check(table, Asked(start_ns=0, fault_windows=[], faults=faults), lookup=True).verdict == verdict

@@ -59,7 +59,7 @@ def test_the_object_at_a_deleted_path_is_identified_by_its_values(sent, unanswer
     assert {kind: evidence[kind] for kind in KINDS if evidence[kind]} == (
         {"came_back": 1} if expected == "came back" else {}
     )
-    assert facts.unidentified == (["/notes/1"] if expected == "unclear" else [])
+    assert list(facts.suspects) == (["/notes/1"] if expected == "unclear" else [])
 
 
 @pytest.mark.parametrize(("unanswered", "unexplained"), [(1, 2), (2, 1), (3, 0), (4, 0)])
@@ -72,4 +72,4 @@ def test_an_unacknowledged_create_explains_one_object_only(unanswered, unexplain
     story.check(dict.fromkeys(paths, values))
     ledger = ledgers_in(story.events)["orders"]
     proof = {"note": notes.PROOF, "fields": ["a"], "operations": ["delete"], "reuses_ids": True}
-    assert len(narrow(ledger, Story().add("note", proof).events[-1:]).unidentified) == unexplained
+    assert len(narrow(ledger, Story().add("note", proof).events[-1:]).suspects) == unexplained

@@ -4,13 +4,16 @@ import json
 import sys
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import requests
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.workloads.resources.api import Api
 from swarmproof.workloads.resources.documents import token
-from swarmproof.workloads.resources.proof import prove_resource
+from swarmproof.workloads.resources.proof import Objects, prove_resource
+from swarmproof.workloads.resources.routes import Routes
 from tests.ground_truth.locust_runs import post
 from tests.support.processes import Process
 
@@ -23,12 +26,16 @@ def host():
         yield f"http://127.0.0.1:{int(server.read_line())}"
 
 
-def prove(host, name, **options):
-    options = {"create": f"POST /{name}", "fields": ["title", "body"], "example": lambda: {"title": token()}} | options
+def prove(host, name, *, on_response=()):
+    """Return the proof, and its objects after the clean-up."""
     with requests.Session() as session:
         session.trust_env = False
-        proof = prove_resource(session, host, f"/{name}/{{id}}", **options)
-        return proof, session.get(f"{host}/_truth").json()["rows"].get(name)
+        session.hooks["response"] += on_response
+        routes = Routes(f"/{name}/{{id}}", f"POST /{name}")
+        objects = Objects(Api(session, host), routes, lambda: {"title": token()}, {}, None)
+        proof = prove_resource(objects, ["title", "body"])
+        objects.clean_up()
+        return proof, objects
 
 
 @pytest.mark.parametrize(
@@ -45,10 +52,10 @@ def prove(host, name, **options):
     ],
 )
 def test_the_proof_learns_the_behaviour_and_cleans_up(host, name, facts):
-    proof, rows = prove(host, name)
-    assert (proof.failure, rows, proof.left_behind) == ("", 0, [])
+    proof, objects = prove(host, name)
+    assert (proof.failure, truth(host)["rows"][name], objects.alive) == ("", 0, [])
     assert {key: getattr(proof, key) for key in facts} == facts
-    assert proof.requests <= 21
+    assert objects.api.requests <= 21
 
 
 def truth(host):
@@ -56,30 +63,24 @@ def truth(host):
 
 
 def test_passing_failures_drop_nothing(host):
-    proof, rows = prove(host, "hiccups")
-    assert (proof.operations, proof.dropped, rows) == (ALL, {}, 0)
+    proof, _ = prove(host, "hiccups")
+    assert (proof.operations, proof.dropped, truth(host)["rows"]["hiccups"]) == (ALL, {}, 0)
     assert truth(host)["errors"]["hiccups"] == 8  # two for each method
 
 
 @pytest.mark.further
 def test_a_lasting_failure_is_retried_twice(host):
-    assert prove(host, "busy-always")[0].requests == 2 + 3 + 3  # the control, the second create, and the clean-up
+    assert prove(host, "busy-always")[1].api.requests == 2 + 3 + 3  # the control, the second create, the clean-up
 
 
 def test_a_soft_deletion_is_recognized_by_its_marker(host):
     proof, _ = prove(host, "soft")
-    assert [proof.shows_absence(200, one) for one in ({"deleted": True}, {"id": 1})] == [True, False]
+    reads = [SimpleNamespace(status=200, document=document) for document in ({"deleted": True}, {"id": 1})]
+    assert list(map(proof.shows_absence, reads)) == [True, False]
 
 
-def test_an_id_that_another_member_equals_is_reported(host):
-    options = {"create": "POST /nested-twin/{parent}/items", "fields": [], "example": dict}
-    with requests.Session() as session:
-        session.trust_env = False
-        proofs = [
-            prove_resource(session, host, "/nested-twin/{parent}/items/{id}", scope={"parent": one}, **options)
-            for one in ("first", "second")
-        ]
-    assert [(one.id_twins, one.failure_status) for one in proofs] == [(["number"], 0), ([], 404)]
+def test_an_id_that_leads_to_the_object_under_one_parent_only_fails_under_another(host):
+    assert [prove(host, f"nested-twin/{parent}/items")[0].failure_status for parent in ("first", "second")] == [0, 404]
 
 
 @pytest.mark.sample(2)
@@ -91,12 +92,7 @@ def test_a_failed_proof_has_the_reply(host, name, status):
 
 
 def test_an_unreachable_server_fails_the_proof():
-    with requests.Session() as session:
-        session.trust_env = False
-        (port,) = free_ports(1)
-        proof = prove_resource(
-            session, f"http://127.0.0.1:{port}", "/a/{id}", create="POST /a", fields=[], example=dict
-        )
+    proof, _ = prove(f"http://127.0.0.1:{free_ports(1)[0]}", "a")
     assert (proof.ok, proof.failure_status, proof.requests) == (False, 0, 1)
 
 
@@ -143,13 +139,7 @@ def test_invalid_arguments_are_refused_by_name():
 
 @pytest.mark.further
 def test_no_id_is_deleted_twice_if_the_server_could_give_it_away(host):
-    deleted = []
-    with requests.Session() as session:
-        session.trust_env = False
-        session.hooks["response"].append(
-            lambda one, **_: deleted.append((one.request.method, one.status_code, one.url))
-        )
-        options = {"create": "POST /reuse", "fields": ["title"], "example": lambda: {"title": token()}}
-        assert prove_resource(session, host, "/reuse/{id}", **options).delete_needs_object
-    (absent,) = [url for method, status, url in deleted if (method, status) == ("DELETE", 404)]
+    replies = []
+    assert prove(host, "reuse", on_response=[lambda reply, **_: replies.append(reply)])[0].delete_needs_object
+    (absent,) = [reply.url for reply in replies if (reply.request.method, reply.status_code) == ("DELETE", 404)]
     assert int(absent.rpartition("/")[2]) > 10**9

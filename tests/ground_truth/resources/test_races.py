@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.records.histories.resource_notes import MIN_PAIRS
 from swarmproof.workloads.resources.proof import ResourceProof
-from swarmproof.workloads.resources.races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Races
+from swarmproof.workloads.resources.races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Race
 from tests.support.processes import Process
 
 
@@ -48,7 +48,7 @@ def test_many_slow_races_end_with_the_budget():
 
 def test_a_race_without_time_sends_nothing_and_is_not_waived():
     proof = ResourceProof(operations=["delete"], update="PATCH", fields=["title"])
-    result = Races(None, None, proof, None).run("delete", Allowance(0, 0))
+    result = Race("delete", None, None, proof, None).run(Allowance(0, 0))
     assert (result.tried, result.why_not, bool(result.problem)) == (0, "", True)
 
 

@@ -22,8 +22,6 @@ def declare(name, case):
     base = f"/{name}/{{parent}}/items" if "nested" in name else f"/{name}"
     create = f"PUT {base}/{{id}}" if "chosen" in name else f"POST {base}"
     options = {"fields": ["title", "body"], "races": bool(case.races), "name": name} | case.options
-    if rename.seed is not None:
-        options.setdefault("removed_by", [])
     for argument in options.keys() & {"fields", "list", "parent", "removed_by", "harmless"}:
         options[argument] = json.loads(rename(json.dumps(options[argument])))
     if example := options.get("example"):
@@ -199,8 +197,15 @@ class Script:
                 "purge": f"/folders/{folder}/purge",
                 "children": f"/folders/0/children/{folder}",
             }.get(way, f"/folders/{folder}")
-            (self.client.post if way == "purge" else self.client.delete)(target)
+            self.remove(path, self.client.post if way == "purge" else self.client.delete, target)
+
+    def remove(self, path, send, target, **options):
+        """Send a request that removes the object. If that comes late, only a declaration or a repetition shows it."""
+        if self.name.startswith(("late", "declared")):
+            send(target, **options)
             self.harm(path, "hidden")
+        else:
+            send(target, headers={"X-Removes": path}, **options)
 
     def cascade_once(self):
         (self.cascade if self.user.kind == "header" else self.in_folder)()
@@ -257,13 +262,15 @@ class Script:
             self.harm(path, "lost")
 
     def hide_all(self):
-        self.client.patch(path := self.create(), json={"isArchived": True})
-        self.harm(path, "hidden")
+        self.remove(path := self.create(), self.client.patch, path, json={"title": self.text(), "isArchived": True})
 
     def hide_some(self):
-        self.client.patch(path := self.create(), json={"title": self.text(), "isArchived": not self.number})
-        if self.number <= ("lossy" in self.name):
-            self.harm(path, "lost" if self.number else "hidden")
+        if not self.number:
+            self.hide_all()
+            return
+        self.client.patch(path := self.create(), json={"title": self.text(), "isArchived": False})
+        if self.number == 1 and "lossy" in self.name:
+            self.harm(path, "lost")
 
     def unstar_and_lose(self):
         self.client.delete(f"{(path := self.create())}/star")

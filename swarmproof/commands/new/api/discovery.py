@@ -15,7 +15,7 @@ from swarmproof.commands.new.api.refusals import words
 from swarmproof.commands.new.api.session import OwnSession
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, token, value_at
-from swarmproof.workloads.resources.proof import NOT_ABSENT, ResourceProof, prove_resource
+from swarmproof.workloads.resources.proof import NOT_ABSENT, Objects, ResourceProof, prove_resource
 from swarmproof.workloads.resources.routes import Routes
 
 # With the proof's 11 requests and two for each field, these keep a usual candidate within 25 requests.
@@ -123,22 +123,19 @@ class Discovery:
             ids, _, _ = self._find_id(one, *self._create(one, template, second))
         found = Found(one, template, ids, made)
         references = self._references(template)
-        found.proof = proof = prove_resource(
-            self._session,
-            self._api.base_url,
-            one.item,
-            create=f"{one.method} {one.create}",
-            fields=self._fields(one, made, read),
-            example=lambda: fill(template, references),
-            id=ids or "id",
-            update=one.update,
-            scope=scope,
+        routes = Routes(one.item, f"{one.method} {one.create}", ids or "id")
+        objects = Objects(
+            Api(self._session, self._api.base_url), routes, lambda: fill(template, references), scope, None
         )
+        try:
+            found.proof = proof = prove_resource(objects, self._fields(one, made, read), one.update)
+        finally:
+            left_behind = objects.clean_up()
         if not proof.ok:
             raise Unusable(proof.failure, proof.failure_status)
         if proof.unproved.get("delete", "").startswith(NOT_ABSENT) and one.parent is None:
             raise Unusable(f"its test objects may remain, because {proof.unproved['delete']}")
-        if proof.left_behind and one.parent is None:
+        if left_behind and one.parent is None:
             raise Unusable(f"its objects cannot be removed: {proof.unproved.get('delete', 'DELETE failed')}")
         return found
 

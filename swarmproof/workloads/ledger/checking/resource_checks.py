@@ -3,18 +3,17 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.judge.checker import Asked
+from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.gaps import without_verdict
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.entry_values import digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
 from swarmproof.workloads.ledger.checking.findings import (
     LOST_EDITS,
     STALE_READS,
@@ -23,8 +22,8 @@ from swarmproof.workloads.ledger.checking.findings import (
     Conclusion,
     Doubt,
 )
-from swarmproof.workloads.ledger.checking.resource_coverage import BlindDeletions, blind_deletions
 from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
+from swarmproof.workloads.ledger.checking.reused_ids import digests
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED, LedgerHistory
 
 #: By race: its subject, what a violation is, and what a pass is.
@@ -44,80 +43,13 @@ MAX_LEFT_BEHIND: Final = 20
 _BLIND: Final = "a DELETE is not known to fail for a missing object, so read each object just before deleting it"
 
 
-class _Coverage(NamedTuple):
-    """What the ledger's own counts include although no read has checked it."""
-
-    blind: BlindDeletions
-    #: The absent objects that a DELETE without a clear outcome excuses.
-    maybe_deleted: int
-    #: The acknowledged updates that a read has confirmed or contradicted, and the others.
-    checked_updates: int
-    unchecked_updates: int
+def _has_fault(asked: Asked, from_ns: int, until_ns: int) -> bool:
+    return any(fault.requested_ns <= until_ns and from_ns <= (fault.healed_ns or LARGEST) for fault in asked.faults)
 
 
-def _coverage(ledger: LedgerHistory, audit: EntryAudit | None, conclusion: Conclusion, asked: Asked) -> _Coverage:
-    if audit is None:
-        return _Coverage(blind_deletions(ledger, asked), 0, 0, 0)
-    seen, unseen = audit.values.seen_edits, audit.values.unseen_edits
-    wrong = min(unseen, len(conclusion.proven[LOST_EDITS]) + len(conclusion.proven[WRONG_CONTENTS]))
-    return _Coverage(blind_deletions(ledger, asked), audit.maybe_deleted, seen + wrong, unseen - wrong)
-
-
-def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[Check]:
-    """`check` is that of the ledger alone."""
-    name, ledger = audit.name, audit.ledger
-    facts = ledger.resource
-    assert facts is not None
-    covered = _coverage(ledger, audit.edits, conclusion, audit.asked)
-    check = _with_duplicates(name, ledger, facts, _reworded(name, facts, covered, conclusion, check))
-    check = _recounted(name, facts, covered, check)
-    omitted = [one for one in check.not_checked if not one.startswith(f"duplicates in {name}")]
-    planned = facts.plan.get("races", ()) if facts.proof else ()
-    races = [
-        _race(name, race, facts.races.get(race)) for race in planned if not facts.races.get(race, {}).get("why_not")
-    ]
-    observations = (*check.observations, *(_unchecked_parts(name, facts, covered) if check.verdict == VALID else ()))
-    return [replace(check, not_checked=(*omitted, *_not_checked(name, facts)), observations=observations), *races]
-
-
-def _recounted(name: str, facts: ResourceFacts, covered: _Coverage, check: Check) -> Check:
-    """Count only the writes that were checked, and add what was left out or left behind."""
-    unread, evidence = len(covered.blind.unread), check.evidence
-    total = max(0, evidence["acknowledged_writes"] - unread - covered.maybe_deleted - covered.unchecked_updates)
-    evidence = evidence | {
-        "acknowledged_writes": total,
-        "checked_updates": covered.checked_updates,
-        "deleted_unread": unread,
-        "left_behind": len(facts.left_behind),
-        "left_behind_paths": [redact(one) for one in facts.left_behind[:MAX_LEFT_BEHIND]],
-    }
-    reason, omitted = check.reason, list(check.not_checked)
-    if unread:
-        omitted.append(f"whether {plural(unread, 'deleted object')} of {name} had been lost before: {_BLIND}")
-    if facts.proof and not covered.checked_updates:
-        why = "no read showed one" if evidence.get("changes") else "no update of an object of this test succeeded"
-        omitted.append(f"updates of {name}: {why}")
-        reason += ", but no update was checked" if check.verdict == VALID else ""
-    examined = check.examined and replace(check.examined, operations=total)
-    return replace(check, reason=reason, evidence=evidence, examined=examined, not_checked=tuple(omitted))
-
-
-def _unchecked_parts(name: str, facts: ResourceFacts, covered: _Coverage) -> Iterator[Observation]:
-    """What was declared and then left out may be just what is broken, so the headline must say it."""
-    if facts.unproved_deletions:
-        count = plural(facts.unproved_deletions, "deletion")
-        text = f"{name}: {count} cannot be checked: {facts.proof['unproved'].get('delete')}"
-        yield Observation(notes.UNPROVED_EDITS, name, text)
-    for field, edits in facts.unproved_edits.items():
-        text = f"{name}: {plural(edits, 'edit')} of {field} cannot be checked: {facts.proof['dropped'][field]}"
-        yield Observation(notes.UNPROVED_EDITS, name, text)
-    parts = [f"the field {field} was not checked: {why}" for field, why in facts.proof["dropped"].items()]
-    if unread := len(covered.blind.unread):
-        parts.append(f"{plural(unread, 'deleted object')} may have been lost before: {_BLIND}")
-    for (what, why), keys in facts.skipped.items():
-        parts.append(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} could not be checked: {why}")
-    for text in parts[:_MAX_REASONS]:
-        yield Observation(notes.UNCHECKED_PART, name, f"{name}: {text}")
+def deleted_unread(facts: ResourceFacts, asked: Asked) -> int:
+    """Count the objects whose loss a DELETE may have hidden. A read just before it vouches, unless a fault follows."""
+    return sum(span is None or _has_fault(asked, *span) for span in facts.blind_deletions)
 
 
 def resource_doubts(audit: Audit) -> Iterator[Doubt]:
@@ -126,12 +58,13 @@ def resource_doubts(audit: Audit) -> Iterator[Doubt]:
     if (facts := ledger.resource) is None:
         return
     findings, why = audit.of(*audit.findings), facts.doubt
+    excuses = facts.excuses | {name for name, span in facts.expiries.items() if not _has_fault(audit.asked, *span)}
     if not facts.proof:
         problem = ledger.read_problem
         why = problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
-    elif facts.excuses and not why and any(finding.kind != STALE_READS for finding in findings):
-        why = f"objects are missing or differ, but the script may have caused that: {min(facts.excuses)}"
-        why += f'; if it removes nothing, add harmless=["{min(facts.excuses)}"]'
+    elif excuses and not why and any(finding.kind != STALE_READS for finding in findings):
+        why = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
+        why += f'; if it removes nothing, add harmless=["{min(excuses)}"]'
     if why:
         yield Doubt(Cause.UNRELIABLE_RESOURCE, why, findings)
     else:
@@ -139,31 +72,79 @@ def resource_doubts(audit: Audit) -> Iterator[Doubt]:
 
 
 def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
-    objects, created = len(set(filter(None, audit.writes.ids))), audit.writes.outcomes.count(ACKNOWLEDGED)
-    unread, missing = blind_deletions(audit.ledger, audit.asked)
     if facts.suspects:
-        count, reason = plural(len(facts.suspects), "object"), min(facts.suspects.values())
-        yield f"{count} lost or changed, perhaps by the script: {reason}"
-    if facts.unidentified:
-        count, path = plural(len(facts.unidentified), "deleted object"), redact(facts.unidentified[0])
-        yield f"{count} may have come back: {path} exists again, but another object may have got its id"
-    if facts.misread:
-        count = plural(len(facts.misread), "object")
-        yield f"{count} may be lost: {redact(facts.misread[0])} was absent or differed before its parent was deleted"
-    if 2 * len(facts.released) > objects:
-        reason = max(facts.skipped, key=lambda key: (not key[0], len(facts.skipped[key] & facts.released)))[1]
-        yield f"{grouped(len(facts.released))} of {plural(objects, 'object')} could not be checked: {reason}"
-    if missing:
-        count = plural(len(missing), "object")
-        yield f"{count} may be lost: {redact(missing[-1])} was absent before its DELETE, which succeeded anyway"
-    if unread and 2 * (len(unread) + len(facts.released)) > created:
-        count = f"{grouped(len(unread))} of {plural(created, 'object')}"
-        yield f"{count} may have been lost before their deletion: {_BLIND}"
+        path, why = min(facts.suspects.items())
+        yield f"{plural(len(facts.suspects), 'object')} may be lost or wrong, such as {redact(path)}: {why}"
+    unread, total = deleted_unread(facts, audit.asked), len(set(filter(None, audit.writes.ids)))
+    if unread and 2 * len(facts.released) <= total:  # deletions count by creates, of which a path may have several
+        total = audit.writes.outcomes.count(ACKNOWLEDGED)
+    if 2 * (count := min(total, unread + len(facts.released))) > total:
+        _, why = max([(unread, _BLIND), *((len(keys), why) for (what, why), keys in facts.skipped.items() if not what)])
+        yield f"{grouped(count)} of {plural(total, 'object')} could not be checked: {why}"
     if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
         yield f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
 
 
-def _reworded(name: str, facts: ResourceFacts, covered: _Coverage, conclusion: Conclusion, check: Check) -> Check:
+def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[Check]:
+    """`check` is that of the ledger alone."""
+    name, facts = audit.name, audit.ledger.resource
+    assert facts is not None
+    unread = deleted_unread(facts, audit.asked)
+    check = _with_duplicates(name, audit.ledger, facts, _reworded(name, facts, conclusion, check))
+    _recount(audit, conclusion, check, unread)
+    paths = [redact(path) for path in facts.left_behind[:MAX_LEFT_BEHIND]]
+    check.evidence |= {"left_behind": len(facts.left_behind), "left_behind_paths": paths}
+    omitted = [text for text in check.not_checked if not text.startswith(f"duplicates in {name}")]
+    if not facts.proof:
+        return [replace(check, not_checked=(*omitted, f"races on {name}: the resource was not proved"))]
+    parts = list(_left_out(name, facts, unread))
+    if check.verdict == VALID:  # what was declared and then left out may be just what is broken
+        check.observations += tuple(_observations(name, facts, parts))
+        if count := len(facts.released) + unread:
+            check.reason += f", except {plural(count, 'object')} not checked"
+    if not check.evidence["checked_updates"]:
+        why = "no read showed one" if check.evidence.get("changes") else "no update of an object of this test succeeded"
+        omitted.append(f"updates of {name}: {why}")
+        check.reason += ", but no update was checked" if check.verdict == VALID else ""
+    check.not_checked = (*omitted, *parts, *_not_checked(name, facts))
+    results = {race: facts.races.get(race, {}) for race in facts.plan.get("races", ())}
+    return [check, *(_race(name, race, result) for race, result in results.items() if not result.get("why_not"))]
+
+
+def _recount(audit: Audit, conclusion: Conclusion, check: Check, unread: int) -> None:
+    """Count only the writes that a read has confirmed or contradicted."""
+    checked, unchecked = 0, unread
+    if edits := audit.edits:
+        wrong = len(conclusion.proven[LOST_EDITS]) + len(conclusion.proven[WRONG_CONTENTS])
+        checked = edits.values.seen_edits + min(edits.values.unseen_edits, wrong)
+        unchecked += edits.maybe_deleted + max(0, edits.values.unseen_edits - wrong)
+    total = max(0, check.evidence["acknowledged_writes"] - unchecked)
+    check.evidence |= {"acknowledged_writes": total, "checked_updates": checked, "deleted_unread": unread}
+    check.examined = check.examined and replace(check.examined, operations=total)
+
+
+def _left_out(name: str, facts: ResourceFacts, unread: int) -> Iterator[str]:
+    for field, why in facts.proof["dropped"].items():
+        yield f"the field {field} of {name}: {why}"
+    if unread:
+        yield f"whether {plural(unread, 'deleted object')} of {name} had been lost before: {_BLIND}"
+    reasons = sorted(facts.skipped.items(), key=lambda item: -len(item[1]))
+    for (what, why), keys in reasons[:_MAX_REASONS]:
+        yield f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: {why}"
+    if len(reasons) > _MAX_REASONS:
+        yield f"objects of {name} for {plural(len(reasons) - _MAX_REASONS, 'further reason')}"
+
+
+def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator[Observation]:
+    for field, count in facts.unproved_edits.items():
+        what = f"{plural(count, 'edit')} of {field}" if field else plural(count, "deletion")
+        why = facts.proof["dropped"][field] if field else facts.proof["unproved"].get("delete")
+        yield Observation(notes.UNPROVED_EDITS, name, f"{name}: {what} cannot be checked: {why}")
+    for text in parts[:_MAX_REASONS]:
+        yield Observation(notes.UNCHECKED_PART, name, f"the check left out {text}")
+
+
+def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Check) -> Check:
     cause = conclusion.doubts[0].cause if conclusion.verdict == UNKNOWN else None
     if cause in (Cause.UNRELIABLE_RESOURCE, Cause.UNCHECKED_OBJECTS):
         evidence = without_verdict(check).evidence
@@ -174,32 +155,22 @@ def _reworded(name: str, facts: ResourceFacts, covered: _Coverage, conclusion: C
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
         why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
         return replace(check, reason=f"{name}: {why}")
-    if check.verdict == VALID and (left_out := len(facts.released) + len(covered.blind.unread)):
-        return replace(check, reason=f"{check.reason}, except {plural(left_out, 'object')} not checked")
     return check
 
 
 def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
     """A token that more objects have than requests have sent it shows a create that took effect twice."""
-    if check.verdict == UNKNOWN or not facts.listing.get("strangers"):
+    may_have_copied = facts.omissions or facts.excuses or facts.released
+    if check.verdict == UNKNOWN or may_have_copied or not facts.listing.get("strangers"):
         return check
-    writes, sent, unanswered = ledger.writes, set(), Counter[tuple[str, str]]()
+    writes, sent, unanswered = ledger.writes, set[tuple[str, str]](), Counter[tuple[str, str]]()
     for row, values in writes.field_values.items():
-        pairs = [(field, digest_of(token)) for field, token in fields_of(values)]
-        sent.update(pairs)
-        if writes.outcomes[row] != REFUSED:
-            unanswered.update(pairs * (writes.ids[row] is None))
-    if facts.omissions or facts.excuses or facts.released:  # they may have created or copied objects
-        return check
-    edits = (step.values for step in ledger.steps if step.kind == CHANGE)
-    sent -= (
-        {(field, digest_of(token)) for values in edits for field, token in fields_of(values)}
-        if facts.foreign_edits
-        else set()
-    )
-    copies = Counter(
-        min(pairs) for one in facts.listing["strangers"] if (pairs := list(sent.intersection(one.items())))
-    )
+        sent.update(pairs := digests(values).items())
+        if writes.ids[row] is None and writes.outcomes[row] != REFUSED:
+            unanswered.update(pairs)
+    if facts.foreign_edits:
+        sent -= {pair for step in ledger.steps if step.kind == CHANGE for pair in digests(step.values).items()}
+    copies = Counter(min(same) for listed in facts.listing["strangers"] if (same := sent.intersection(listed.items())))
     if not (count := len(copies - unanswered)):
         return check
     text = f"{plural(count, 'create')} took effect more than once: the list has their values under further ids"
@@ -213,20 +184,10 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
 
 def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     proof = facts.proof
-    if not proof:
-        yield f"races on {name}: the resource was not proved"
-        return
-    for field, why in proof["dropped"].items():
-        yield f"the field {field} of {name}: {why}"
     if why := proof["unproved"].get("delete"):
         yield f"deletions of {name}: {why}"
     for field in proof["ignored_by_create"]:
         yield f"the first value of {field} in {name}: a create does not store it as it is sent"
-    reasons = sorted(facts.skipped.items(), key=lambda item: -len(item[1]))
-    for (what, why), keys in reasons[:_MAX_REASONS]:
-        yield f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: {why}"
-    if len(reasons) > _MAX_REASONS:
-        yield f"objects of {name} for {plural(len(reasons) - _MAX_REASONS, 'further reason')}"
     yield from (f"in {name}, {what}" for what in sorted(facts.omissions))
     yield from (f"in {name}, the effect of {what}" for what in sorted(facts.excuses)[:_MAX_REASONS])
     if facts.foreign_edits:
@@ -244,7 +205,7 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
             yield f"{_WORDS[race][0]} in {name}: {result['why_not']}"
 
 
-def _race(name: str, race: str, result: Mapping[str, Any] | None) -> Check:
+def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
     """The verdict follows from the observation, unless that is tolerated."""
     subject, violation, success = _WORDS[race]
     result = result or {"pairs": 0, "tried": 0, "violations": 0, "problem": "the run ended before the race did"}

@@ -1,18 +1,21 @@
-"""Finds the objects of a `Resource` that the script may have removed or changed by a side effect of a request."""
+"""Judges each way in which requests concern the objects of a `Resource` by what became of all those objects.
+
+It removes them, if the script declares that or the run has shown it. It is harmless, if enough of them are intact.
+Otherwise only the user can know.
+"""
 
 import json
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
-from typing import Final, NamedTuple
+from statistics import median
+from typing import Any, NamedTuple
 
 from swarmproof.judge.foreign.events import Event
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.operations import FAIL, OK
+from swarmproof.records.histories.operations import FAIL, INFO, OK
+from swarmproof.records.histories.resource_notes import Link, Mention
 from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
-
-#: So many objects must vanish to show a cascade, if only one numeric id was deleted.
-_MIN_OF_ONE_NUMBER: Final = 5
 
 
 class Fate(Enum):
@@ -27,122 +30,118 @@ class Fate(Enum):
     UNRELATED = auto()
 
 
-class Link(NamedTuple):
-    """One way in which requests name objects. `cause` is a kind of request, or a member of edits."""
-
-    what: str
-    cause: str
-    basis: str
-    chain: tuple[tuple[str, str], ...] = ()
-    is_refused: bool = False
+class Outcome(NamedTuple):
+    named: Named
+    fate: Fate
+    request: Event
 
     @property
-    def member(self) -> str:
-        """The member of the object that has the reference, if any."""
-        return self.chain[-1][1] if self.chain and not self.chain[-1][1].startswith("/") else ""
-
-    def __str__(self) -> str:
-        text = {
-            notes.BELOW: f"a request that the resource does not know, {self.cause}",
-            notes.MEMBERS: f"an edit sent {self.cause}",
-            notes.LINK: f"{self.cause} concerns what their {self.member or 'path'} refers to",
-        }[self.what]
-        return f"{text}, but was refused" if self.is_refused else text
-
-
-class Effect(NamedTuple):
-    """A link that is not shown to be harmless. `is_intended`: the affected objects are no reason for doubt."""
-
-    link: Link
-    is_intended: bool
-    #: The key and fate of each object, and when the request began.
-    objects: list[tuple[str, Fate, int]]
-
-
-class _Mention(NamedTuple):
-    event: Event
-    group: str
-    traits: Iterable[str] = ()
-    via: str = ""
+    def is_affected(self) -> bool:
+        return self.fate in (Fate.GONE, Fate.CHANGED)
 
 
 class Links:
     """Takes the notes in the order of their requests."""
 
-    def __init__(self, fields: Set[str]) -> None:
-        self._fields = fields
-        self._mentions: dict[Link, dict[tuple[str, str], _Mention]] = defaultdict(dict)
-        #: By key, the latest action on the object or on what it refers to, which may have undone an earlier one.
-        self._latest: dict[str, str] = {}
-        #: By key and member, the link of the latest edit.
-        self._edits: dict[tuple[str, str], Link] = {}
+    def __init__(self, proof: Mapping[str, Any], fate_of: Callable[[Mention, Event], Fate]) -> None:
+        self._fields, self._marker = set(proof.get("fields", ())), set(proof.get("deleted_marker", ()))
+        self._fate_of = fate_of
+        self._mentions: dict[Link, dict[tuple[str, str], tuple[Mention, Event]]] = defaultdict(dict)
+        #: By path and member, the latest edit; without a member, the latest action. It may have undone an earlier one.
+        self._latest: dict[tuple[str, str], str] = {}
+        #: By cause and path, what reads before and after the request have shown.
+        self._seen: dict[tuple[str, str], Fate] = {}
+        #: By member that may set an expiry, the time between the edits of the missing objects and those of the others.
+        self.expiries: dict[str, list[int]] = {}
+        #: The paths with an action below them, which may have changed the object for a while.
+        self.acted_on: set[str] = set()
 
     def add(self, event: Event) -> None:
-        note, is_refused = event.value, event.status == FAIL
-        if note["note"] == notes.LINK:
-            link = Link(notes.LINK, note["request"], note["basis"], tuple(map(tuple, note["chain"])), is_refused)
-            for key, ref, via, traits in note["objects"]:
-                self._mentions[link].setdefault((key, ref), _Mention(event, note["group"], traits, via))
-                if link.basis == notes.POSSIBLE:
-                    self._latest[key] = link.cause
-        elif note["what"] == notes.BELOW:
-            basis = notes.DECLARED if note.get("removes") else notes.POSSIBLE
-            link = Link(notes.BELOW, note["request"], basis, (), is_refused)
-            self._mentions[link][note["path"], ""] = _Mention(event, note["path"])
-            self._latest[note["path"]] = link.cause
-        elif not is_refused:
-            for member, (cause, trait) in note["members"].items():
-                if event.status == OK and (previous := self._edits.get((note["path"], member))):
-                    del self._mentions[previous][note["path"], ""]
-                link = self._edits[note["path"], member] = Link(notes.MEMBERS, cause, notes.POSSIBLE)
-                self._mentions[link][note["path"], ""] = _Mention(event, "", [trait])
+        for fields, *rest in event.value["mentions"]:
+            mention = Mention(link := Link(*fields)._replace(is_refused=event.status == FAIL), *rest)
+            self._mentions[link][mention.path, mention.ref] = mention, event
+            if link.kind == notes.ACTION or (link.kind == notes.EDIT and event.status == OK):
+                self._latest[mention.path, link.member if link.kind == notes.EDIT else ""] = link.cause
+            if link.kind == notes.ACTION and not link.chain:
+                self.acted_on.add(mention.path)
 
-    def effects(self, fate_of: Callable[[str, str, Event], Fate], oldest_ns: int) -> Iterator[Effect]:
-        """What an intended effect explains is no evidence for other links, so the best-founded ones come first.
+    def add_seen(self, event: Event) -> None:
+        note = event.value
+        if note["is_absent"] or (self._marker and self._marker.issubset(note["changed"])):
+            self._seen[note["cause"], note["path"]] = Fate.GONE
+        elif note["kind"] != notes.EDIT and self._fields.intersection(note["changed"]):
+            self._seen[note["cause"], note["path"]] = Fate.CHANGED
+        elif note["path"] in self.acted_on:
+            self._seen.setdefault((note["cause"], note["path"]), Fate.INTACT)
 
-        `oldest_ns` is when the oldest object was created that still exists.
-        """
+    def effects(self) -> Iterator[tuple[Link, list[Outcome], bool]]:
+        """Yield each link that is not harmless, with its objects and whether it is known to remove them."""
+        found = {link: list(self._outcomes(link)) for link in self._mentions}
+        sizes = {link: sum(outcome.is_affected for outcome in found[link]) for link in found}
+        # What one link explains is no evidence for another, so the best-founded ones come first.
         explained: set[str] = set()
-        bases = notes.DECLARED, notes.EXPECTED, notes.NAMED, notes.LIKELY, notes.POSSIBLE
-        for link in sorted(
-            self._mentions, key=lambda link: (link.is_refused, bases.index(link.basis), len(link.chain))
-        ):
-            objects, affected, intact = [], [], []
-            # A member may hide its object. A weak link explains other contents only if its own member is checked.
-            is_weak = link.basis in (notes.LIKELY, notes.POSSIBLE) and link.what == notes.LINK
-            only_removes = link.what == notes.MEMBERS or (is_weak and link.member not in self._fields)
-            for (key, ref), (event, group, traits, via) in self._mentions[link].items():
-                if key in explained or (via and fate_of(via, "", event) is Fate.INTACT):
-                    continue
-                fate, named = fate_of(key, ref, event), Named(key, group, {*traits, self._latest.get(key, "")})
-                if only_removes and fate in (Fate.CHANGED, Fate.UNCLEAR):
-                    fate = Fate.INTACT
-                objects.append((key, fate, event.call_ns))
-                if fate in (Fate.GONE, Fate.CHANGED):
-                    affected.append(named)
-                elif fate is Fate.INTACT and (event.status in (OK, FAIL) or link.what == notes.BELOW):
-                    intact.append(named)
-            is_declared = link.basis == notes.DECLARED and not link.is_refused
-            if not is_declared and (is_harmless(affected, intact) or not (affected or link.what == notes.BELOW)):
+        for link in sorted(found, key=lambda link: (link.declared != notes.EXACT, -sizes[link], len(link.chain))):
+            outcomes = [outcome for outcome in found[link] if outcome.named.key not in explained]
+            if not link.is_refused and self._removes(link, outcomes):
+                explained.update(outcome.named.key for outcome in found.pop(link) if outcome.is_affected)
+                yield link, outcomes, True
+        for link, all_outcomes in found.items():
+            outcomes = [outcome for outcome in all_outcomes if outcome.named.key not in explained]
+            if not self._is_harmless(link, outcomes):
+                yield link, outcomes, False
+
+    def _outcomes(self, link: Link) -> Iterator[Outcome]:
+        mentions, is_edit = self._mentions[link], link.kind == notes.EDIT
+        # An edit can only hide its object. A reference that may be a coincidence explains no change of another field.
+        may_change = not is_edit and bool(not link.chain or link.declared or link.member in self._fields)
+        may_change |= any(self._seen.get((link.cause, path)) is Fate.CHANGED for path, _ in mentions)
+        for mention, event in () if is_edit and link.is_refused else mentions.values():
+            if self._fate_of(Mention(link, mention.via), event) is Fate.INTACT:
                 continue
-            # One number may match by chance: with a few lost objects, or with all that a restart has lost.
-            is_selective = len({named.group for named in affected}) > 1 or (
-                len(affected) >= _MIN_OF_ONE_NUMBER and any(oldest_ns < at_ns for _, _, at_ns in objects)
-            )
-            is_shown = not intact and (link.basis == notes.NAMED or (link.basis == notes.LIKELY and is_selective))
-            is_expected = link.basis == notes.EXPECTED and len(affected) > len(intact)
-            is_intended = is_declared or (not link.is_refused and (is_shown or is_expected))
-            explained.update(named.key for named in affected if is_intended)
-            yield Effect(link, is_intended, objects)
+            fate = self._fate_of(mention, event)
+            if fate in (Fate.CHANGED, Fate.UNCLEAR) and not may_change:
+                fate = Fate.INTACT
+            is_undone = is_edit and event.status == OK and self._latest[mention.path, link.member] != link.cause
+            if is_undone or (fate is Fate.INTACT and event.status == INFO and (is_edit or link.chain)):
+                fate = Fate.UNRELATED
+            traits = {*mention.traits, self._latest.get((mention.path, ""), "")}
+            yield Outcome(Named(mention.path, mention.group, traits), fate, event)
+
+    def _removes(self, link: Link, outcomes: Sequence[Outcome]) -> bool:
+        affected = [outcome for outcome in outcomes if outcome.is_affected]
+        spared = [outcome.named for outcome in outcomes if outcome.fate is Fate.INTACT]
+        if link.declared:
+            return link.declared == notes.EXACT or len(affected) > len(spared)
+        if any(link.kind != notes.ACTION or self._latest[named.key, ""] == link.cause for named in spared):
+            return False
+        seen = self._seen_among(link, outcomes)
+        is_repeated = link.kind == notes.DELETION and len({outcome.named.group for outcome in affected}) > 1
+        return is_repeated or bool(seen and Fate.INTACT not in seen and seen >= {outcome.fate for outcome in affected})
+
+    def _seen_among(self, link: Link, outcomes: Sequence[Outcome]) -> set[Fate]:
+        return {fate for outcome in outcomes if (fate := self._seen.get((link.cause, outcome.named.key)))}
+
+    def _is_harmless(self, link: Link, outcomes: Sequence[Outcome]) -> bool:
+        affected = [outcome for outcome in outcomes if outcome.is_affected]
+        intact = [outcome for outcome in outcomes if outcome.fate is Fate.INTACT]
+        if Fate.GONE in self._seen_among(link, outcomes):
+            return False
+        times = [outcome.request.call_ns for outcome in affected if outcome.request.status == OK]
+        kept_ns = min((outcome.request.call_ns for outcome in intact), default=0)
+        if link.may_expire and times and median(times) < kept_ns:
+            self.expiries[link.cause] = sorted((max(times), kept_ns))
+        return is_harmless([outcome.named for outcome in affected], [outcome.named for outcome in intact])
 
 
-def advice(doubtful: Link, links: Iterable[Link]) -> str:
-    """Return the declarations that would decide a link. `parent=` must also have the other members that are parents."""
-    if doubtful.is_refused:
-        return f"if that removes nothing, add harmless={json.dumps([doubtful.cause])}"
-    intended = f"removed_by={json.dumps([doubtful.cause])}"
-    parents = [link for link in links if link.member and link.basis != notes.POSSIBLE]
-    if doubtful in parents and all(len(link.chain) == 1 and link.cause.endswith("}") for link in parents):
-        paths = {link.member: link.cause.partition(" ")[2] for link in (*parents, doubtful)}
-        intended = f"parent={json.dumps(paths)}"
-    return f"if that is intended, add {intended}, and otherwise harmless={json.dumps([doubtful.cause])}"
+def describe(link: Link) -> str:
+    text = f"an edit sent {link.cause}" if link.kind == notes.EDIT else f"the script sent {link.cause}"
+    if link.chain:
+        text = f"{link.cause} concerns what their {link.member or 'path'} refers to"
+    return f"{text}, but was refused" if link.is_refused else text
+
+
+def advice(link: Link) -> str:
+    """Return the declarations that would decide a link."""
+    causes = json.dumps([link.cause])
+    intended = "" if link.is_refused else f"if that is intended, add removed_by={causes}; "
+    return f"{intended}if it removes nothing, add harmless={causes}"
