@@ -15,9 +15,10 @@ from numpy.typing import NDArray
 
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.transactions.columns import without_gc
+from swarmproof.records.histories.block_traces import PACKED_PREFIX
 from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
 from swarmproof.records.histories.history import consumes, is_write
-from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, LEDGER, WRITE, trace_of
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import installed
@@ -193,6 +194,8 @@ def as_line(event: Event, model: str) -> dict[str, Any]:
     if event.status == OK and not event.told and event.value is not None and not _changes(model, event):
         line["told"] = False  # the value is the question, not an answer
     more = {"key": event.key, "error": event.error, "final": event.final or None, "node": event.node}
+    if model == LEDGER and event.what in (WRITE, CHANGE, DELETE) and str(event.error).startswith(PACKED_PREFIX):
+        more |= {"error": str(trace_of(event.error)) or None, "trace": event.error}
     return {**line, **{name: value for name, value in more.items() if value is not None}}
 
 

@@ -17,7 +17,7 @@ from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, d
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, observe_call
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
+from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for, request_key, skips
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.users.http.checks import judge
@@ -39,7 +39,7 @@ from swarmproof.users.http.refusals import refuse
 from swarmproof.users.http.reports import RequestReport
 from swarmproof.users.http.response import Response, ResponseContextManager, StreamedContextManager, StreamedResponse
 from swarmproof.users.http.session_state import SessionState
-from swarmproof.users.http.transport.attempts import ObservedRequest
+from swarmproof.users.http.transport.attempts import ObservedRequest, wants_decision
 from swarmproof.users.http.transport.connecting import unfinished_ns
 from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.round_trips import Trip, may_repeat
@@ -128,10 +128,9 @@ class FastHttpSession(SessionState):
         status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
         for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.
         """
-        log = None
-        if LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING):
-            log = log_for(method)
-            if (INTERCEPTORS or (log and catch_response)) and not others.pop(_OBSERVED, False):
+        is_wanted = LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING)
+        if is_wanted and (INTERCEPTORS or (catch_response and wants_decision(method, name or url))):  # noqa: SIM102
+            if not others.pop(_OBSERVED, False):
                 given = dict(
                     others, method=method, url=url, name=name, data=data, catch_response=catch_response, stream=stream,
                     headers=headers, auth=auth, json=json, allow_redirects=allow_redirects, context=context,
@@ -173,7 +172,7 @@ class FastHttpSession(SessionState):
             try:
                 request_id = connection.next_id()
                 sent = encoder.write(template, body.data, self._cookies, request_id)
-                if log is None:
+                if not is_wanted or skips(request_key(method, name)) or (log := log_for(method)) is None:
                     outcome = connection.exchange(request_id, sent, call)
                 else:
                     outcome = ObservedRequest(log, template, body, name).exchange(connection, request_id, sent, call)

@@ -17,7 +17,7 @@ from swarmproof.load.recording.failures import ConnectionLost
 from swarmproof.load.timing.departures import MOST_TOGETHER
 from swarmproof.protocols.calls.messages import Reply
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
-from swarmproof.records.tracking.call_log import LISTENERS
+from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
 
@@ -84,8 +84,12 @@ class FastPathClient(MethodClient):
     ) -> Any:
         connection: Any = self.connection
         call, text = self._call, None
-        is_usual = self.has_fast_path and connection.is_ready and call.greenlet is None and not LISTENERS
-        if is_usual and connection.session.is_plain:
+        is_usual = self.has_fast_path and connection.is_ready and call.greenlet is None
+        if (
+            is_usual
+            and connection.session.is_plain
+            and (not LISTENERS or skips(request_key(self.request_type, name or method)))
+        ):
             request_id = connection.next_id()
             message = {"jsonrpc": "2.0", "id": request_id, "method": method, "params": params}
             if params is None:

@@ -153,7 +153,9 @@ NAMES: Final[dict[str, Renamed]] = {
         "Attempt": "compat.aliases.ledger_attempts",
     },
     "core.redaction.streams": _in("load.locust_adapter.runtime.logs", "redact_streams"),
-    "load.locust_adapter.attempts.subscription": _in("workloads.ledger.recording.blocks", "observe_from_test_start"),
+    "load.locust_adapter.attempts.subscription": {
+        "observe_from_test_start": "workloads.ledger.recording.untracked:collect_untracked"
+    },
     "workloads.ledger.checking.evidence": _in("compat.aliases.ledger_texts", "violations"),
     "workloads.ledger.readers.reading": {"LedgerAuditor": ":LedgerFinalReader"},
     "running.reads.read_back": _in(

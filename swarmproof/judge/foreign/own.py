@@ -11,6 +11,7 @@ from typing import Any, BinaryIO, Final
 
 from swarmproof.judge.foreign.events import Event, made_event
 from swarmproof.records.histories.jsonl import GAP, HEADER
+from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import INFO, OK, STATUSES, HistoryError
 from swarmproof.records.storage.json_maps import JsonMaps
 
@@ -48,7 +49,8 @@ def _read(file: BinaryIO, lost: list[str]) -> Iterator[tuple[Any, Event]]:
             told = status == OK and value is not None and get("told") is not False
             node = get("node")
             node = node if type(node) is int and 0 < node < _MOST_NODES else None  # others may name it otherwise
-            more = get("key"), get("error"), get("final") is True, node
+            error = line["trace"] if "trace" in line and get("model") == LEDGER else get("error")
+            more = get("key"), error, get("final") is True, node
             yield get("model"), made_event((get("client"), what, value, call_ns, return_ns, status, told, *more))
     except (ValueError, TypeError, AttributeError) as error:
         raise HistoryError(f"{lines.where}: {error}") from error

@@ -68,6 +68,8 @@ class StoredAttempt(NamedTuple):
     location: str = ""
     #: The statuses 307 and 308 that led to the response.
     hops: Sequence[int] = ()
+    #: The words at the end of `location` are in the request's body, as with a page that is named after a title.
+    names_location: bool = False
 
     @property
     def is_success(self) -> bool:
@@ -130,6 +132,22 @@ class BlockTrace(NamedTuple):
     @property
     def statuses(self) -> set[int | None]:
         return {attempt.status for attempt in self.attempts}
+
+    @property
+    def has_failure(self) -> bool:
+        return any(
+            attempt.delivery in (Delivery.UNANSWERED, Delivery.NOT_SENT)
+            or (attempt.failed and attempt.delivery is not Delivery.ONE_WAY)
+            or (attempt.status and not (attempt.is_success or attempt.is_redirect))
+            for attempt in self.attempts
+        )
+
+    def advice(self) -> str:
+        """Return the end of a message about an unclear outcome: the attempts, and how the script can make it clear."""
+        remedy = "check the response in the block, and call ref.acknowledge(), ref.refuse() or ref.unknown()"
+        if 202 in self.statuses:
+            remedy = f'status 202 needs a deadline, such as within="30s"; otherwise {remedy}'
+        return f"a block ({str(self) or 'no request was seen in it'}); {remedy}"
 
     def __str__(self) -> str:
         shown = self.attempts[-_MAX_SHOWN_ATTEMPTS:]

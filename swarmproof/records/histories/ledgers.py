@@ -44,7 +44,7 @@ RESOURCE: Final = "resource"
 #: For `WorkloadSpec.reads`.
 NOT_WRITES: Final = (DECLARE, DETAIL, PROOF, FOUND, READ, SAW, VALUES, RESOURCE)
 
-#: Every step that carried the ref succeeded, and another one failed.
+#: Every step that carried the ref succeeded, and another request failed, which was no retry of those.
 PARTIAL: Final = "partial"
 #: Its user was stopped in the block, usually by the end of the load.
 STOPPED: Final = "stopped"
@@ -52,15 +52,15 @@ STOPPED: Final = "stopped"
 UNOBSERVED: Final = "unobserved"
 #: The same for a change or deletion of this entry, whose request was sent after its block had ended.
 UNOBSERVED_EDIT: Final = "unobserved edit"
-#: All its requests succeeded, but they were reads, such as GET.
-ONLY_READS: Final = "only reads"
-#: Of different requests to one path, some succeeded and some failed: they may be retries or separate operations.
+#: It would be acknowledged, but a 307 or 308 led to another path, which may be a new endpoint or a login page.
+DIVERTED: Final = "diverted"
+#: Up to 0.2.0, for `PARTIAL` requests to one path.
 AMBIGUOUS: Final = "ambiguous"
 #: The script failed a response with status 200, as for an error in its body.
 DECLINED: Final = "declined"
 #: A request that may have stored it succeeded, but another step failed, or the script raised or failed a 201 or 204.
 CONFIRMED: Final = "confirmed"
-#: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL` or `AMBIGUOUS`.
+#: A request succeeded, and the last one got a status in `refused`. The second: it is also `PARTIAL`.
 REFUSED_LAST: Final = "refused last"
 CONTRADICTED: Final = "contradicted"
 #: Not a cause: the write or edit that is open on this key used a connection that lacked the requests of `on_start`.
@@ -105,14 +105,16 @@ class OutsideRequests(NamedTuple):
     path: str
     #: For each ref or id in one: that, its place in the request, the end, whether it succeeded, and its traits.
     named: Sequence[Sequence[Any]] = ()
-    #: The others that did not fail: their number, how many succeeded, and at how many different targets.
-    unnamed: int = 0
+    #: The others that did not fail: their ends, how many succeeded, and at how many different targets.
+    ends_ns: Sequence[int] = ()
     succeeded: int = 0
     targets: int = 0
     last_sent_ns: int = 0
-    last_ended_ns: int = 0
     #: The number that were not examined.
     omitted: int = 0
+    #: For those that succeeded, the first and latest ref that their user had written, and when the first was sent.
+    earlier_refs: Sequence[str] = ()
+    first_sent_ns: int = 0
 
 
 class Reading(NamedTuple):

@@ -5,6 +5,7 @@ listeners those of the whole process that may write. Otherwise a client only tes
 """
 
 import contextlib
+import functools
 import re
 from collections.abc import Callable, Iterator
 from enum import IntEnum, auto
@@ -19,7 +20,6 @@ from swarmproof.records.tracking.call_outcomes import (
     REPEATING,
     Answer,
     CallOutcome,
-    Decision,
     Delivery,
     Kind,
 )
@@ -35,12 +35,8 @@ class Moment(IntEnum):
 
     #: Its method and path are known.
     BEGUN = auto()
-    #: `latest_part` is about to be sent.
-    SENDING = auto()
     #: It has a status, or has failed. A hand-written client that never reads its socket does not get here.
     ENDED = auto()
-    #: It has got a `decision`. Most attempts get none.
-    DECIDED = auto()
 
 
 Listener = Callable[[CallOutcome], None]
@@ -49,6 +45,25 @@ Listener = Callable[[CallOutcome], None]
 LISTENERS: Final[dict[Moment, list[Listener]]] = {}
 #: The `CallLog` of each greenlet that is in a ledger's block. A process that has blocks also has listeners.
 OBSERVERS: Final[dict[Any, Any]] = {}
+#: The blocks whose refs are looked for in the requests of all greenlets, oldest first.
+WATCHED: Final[dict[Any, None]] = {}
+#: By `request_key`, the frequent requests outside blocks: how many were only counted since the last was examined.
+SKIPPED: Final[dict[str, int]] = {}
+MAX_SKIPPED: Final = 200
+
+
+@functools.lru_cache(1024)
+def request_key(method: str, name: object) -> str:
+    """Return a request's method and name, without its ids and query."""
+    return f"{method.upper()} " + re.sub(r"(?<=/)[^/\d]*\d[^/]*", "", str(name).partition("?")[0])
+
+
+def skips(key: str) -> bool:
+    """Count a request and return True, if its client need not report it."""
+    if key in SKIPPED and SKIPPED[key] < MAX_SKIPPED and not WATCHED and getcurrent() not in OBSERVERS:
+        SKIPPED[key] += 1
+        return True
+    return False
 
 
 def split_url(url: str) -> tuple[str, ...]:
@@ -65,7 +80,7 @@ def _publish(moment: Moment, call: CallOutcome) -> None:
 class CallLog:
     """The attempts of one greenlet."""
 
-    in_block = False
+    in_block = has_used_http2 = False
 
     def __init__(self) -> None:
         #: Outside a block, only the latest.
@@ -88,8 +103,7 @@ class CallLog:
         self.calls.append(call)
         if not self.in_block:
             del self.calls[:-_HOPS_SEARCHED]
-        if Moment.BEGUN in LISTENERS:
-            _publish(Moment.BEGUN, call)
+        _publish(Moment.BEGUN, call)
         return call
 
     def begin_http(self, method: str, url: str, *headers: object, name: str = "") -> CallOutcome:
@@ -102,7 +116,7 @@ class CallLog:
         if call.previous_hop:
             self._redirected.remove(call.previous_hop)
         self.add(call)
-        if self.in_block or LISTENERS.get(Moment.SENDING):
+        if self.in_block or WATCHED:
             self.add_part(call, " ".join((url, *map(str, headers))))
         return call
 
@@ -115,10 +129,8 @@ class CallLog:
         if is_body:
             call.request += data[: MAX_BODY_BYTES - len(call.request)]
         self.examine(call, data)
-        if LISTENERS.get(Moment.SENDING):
-            call.latest_part = data
-            _publish(Moment.SENDING, call)
-            call.latest_part = b""
+        for block in list(WATCHED):
+            block.look_for_ref(call, data)
 
     def end(self, call: CallOutcome, delivery: Delivery = Delivery.UNANSWERED) -> None:
         """End an attempt, unless it has ended."""
@@ -136,17 +148,11 @@ class CallLog:
             self._redirected = [*self._redirected[-_HOPS_SEARCHED:], call]
         self.end(call, Delivery.ANSWERED)
 
-    def decide(self, call: CallOutcome, decision: Decision) -> None:
-        call.decision = decision
-        _publish(Moment.DECIDED, call)
-
     def add_outcome(self, call: CallOutcome) -> None:
         """Add a complete record. A client that learns more later changes the record."""
         body, call.request, call.is_reported = call.request, b"", True
         self.add_part(self.add(call), body, is_body=True)
         _publish(Moment.ENDED, call)
-        if call.decision:
-            _publish(Moment.DECIDED, call)
 
     def since(self, earlier: CallOutcome | None) -> list[CallOutcome]:
         """Return the attempts that have begun since `earlier` was the last."""
@@ -162,20 +168,19 @@ class CallLog:
 
     def stating(self, send: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:
         """Call a function whose traffic and `request` events belong to known attempts."""
-        before = self.is_reporting, self.is_covered
-        self.is_reporting = self.is_covered = True
+        before, self.is_reporting = self.is_reporting, True
         try:
-            return send(*arguments, **named)
+            return self.covering(send, *arguments, **named)
         finally:
-            self.is_reporting, self.is_covered = before
+            self.is_reporting = before
 
     # The log of a block overrides the rest.
 
     def examine(self, call: CallOutcome, part: bytes | bytearray) -> None:
         """Look at a part of a request in full."""
 
-    def note_socket_use(self, *, has_sent: bool) -> None:
-        """An unknown client has opened a connection, or sent something."""
+    def note_traffic(self, data: bytes) -> None:
+        """An unknown client has sent this or, if it is empty, opened a connection."""
 
     def note_unobserved(self, client: str) -> None:
         """A client whose requests cannot be seen is at work."""

@@ -96,8 +96,6 @@ class CallOutcome:
     in_block: bool = False
     #: The attempt whose 307 or 308 led to this one.
     previous_hop: "CallOutcome | None" = None
-    #: For listeners of `Moment.SENDING`: the URL, a header or a part of the body, in full.
-    latest_part: bytes | bytearray = field(default=b"", repr=False)
 
     ended_ns: int = 0
     delivery: Delivery = Delivery.UNANSWERED
@@ -116,11 +114,18 @@ class CallOutcome:
     decision: Decision | None = None
     #: A `request` event has been matched with it, or none will be.
     is_reported: bool = False
+    #: That event is all that is known of it.
+    is_event: bool = False
 
     @property
     def writes(self) -> bool:
         """Whether it may change something."""
         return not self.only_reads and (self.kind is not Kind.HTTP or http_writes(self.request_type, self.request))
+
+    @property
+    def has_failed_check(self) -> bool:
+        """Whether the script or one of its checks has failed it, whatever the server said."""
+        return self.decision in (Decision.REJECTED, Decision.FAILED)
 
     @property
     def is_cut(self) -> bool:

@@ -19,6 +19,7 @@ from swarmproof.records.histories.ledgers import (
     DECLARE,
     DELETE,
     DETAIL,
+    DIVERTED,
     FOUND,
     PROOF,
     READ,
@@ -35,6 +36,7 @@ from swarmproof.records.histories.ledgers import (
 )
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.records.storage.formats import LEDGER_FORMAT
+from swarmproof.records.tracking.call_log import request_key
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
@@ -256,6 +258,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         ledger.set_problem(ReadProblem.NOT_PROVED)
     elif read := _final_read(reads[-1], by_kind[FOUND] + by_kind[VALUES]):
         ledger.read = read
+        _acknowledge_diverted(ledger.writes, read)
         if read.how.doubt:
             ledger.set_problem(ReadProblem.DOUBTFUL, read.how.doubt)
     else:
@@ -288,6 +291,19 @@ def _add_details(writes: Writes, details: list[Event]) -> None:
             first, *further = dict.fromkeys(one for one in (writes.ids[row], *ids[ref]) if one is not None)
             writes.ids[row] = first
             writes.further_ids += [(row, one) for one in further]
+
+
+def _acknowledge_diverted(writes: Writes, read: FinalRead) -> None:
+    """A path that has stored a write is no login page. A retried write may have been stored by another attempt."""
+    routes = {
+        row: tuple(request_key(attempt.method, attempt.location) for attempt in writes.trace(row).last_tries)
+        for row, ref in enumerate(writes.refs if DIVERTED in writes.causes.values() else ())
+        if writes.causes.get(ref) == DIVERTED
+    }
+    found = (row for row in routes if writes.refs[row] in read.counts or writes.ids[row] in read.counts)
+    storing = {routes[row] for row in found if writes.refs[row] not in writes.attempts}
+    for row in (row for row, route in routes.items() if route in storing):
+        writes.outcomes[row], writes.return_ns[row] = ACKNOWLEDGED, writes.waited_until_ns[writes.refs[row]]
 
 
 def _final_read(event: Event, chunks: list[Event]) -> FinalRead | None:

@@ -19,7 +19,6 @@ from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, ch
 from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register
 from swarmproof.workloads.ledger.recording.attempts import Statuses
-from swarmproof.workloads.ledger.recording.blocks import observe_from_test_start
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.untracked import collect_untracked
 from swarmproof.workloads.ledger.recording.write import Write, Writer, key_text
@@ -100,7 +99,6 @@ class Ledger:
             raise type(error)(f"{self!r}: {error}") from None
         LEDGERS[name] = self
         register(self)
-        observe_from_test_start()
         collect_untracked()
         if self.has_values:
             follow_requests()

@@ -33,6 +33,10 @@ class Shop:
             return 307, f"/{'busy' if behaviour == 'moved' else 'auth'}/{table}{'/login' * (behaviour != 'moved')}"
         if behaviour == "moved-lossy":
             return 308, f"/lossy/{table}"
+        if behaviour.startswith("renamed"):
+            self._calls[behaviour] += 1
+            is_expired = behaviour == "renamed-expires" and self._calls[behaviour] % 3 == 0
+            return 307, f"/auth/{table}/entrer" if is_expired else f"/{behaviour.replace('renamed', 'ok')}/{table}/new"
         ref = body.get("ref") or body["variables"]["ref"]
         if behaviour == "cart":
             return 200, {}
@@ -46,7 +50,7 @@ class Shop:
             return 503, {}
         if is_third and behaviour == "declines":
             return 200, {"errors": [{"message": "declined"}]}
-        if behaviour.startswith(("form", "multi", "rejects")):
+        if behaviour.startswith(("form", "multi", "rejects", "ok")):
             return self._write_with_status(*behaviour.split("-"), table, ref, is_third)
         if behaviour == "closed":
             return 403, {}
@@ -64,6 +68,8 @@ class Shop:
         """Every third write is `declined` or `lost`, or else stored."""
         if not (is_third and third in ("declined", "lost")):
             self._insert(table, ref)
+        if kind == "ok":
+            return 200, {}
         if kind == "form":
             return 303, "/auth/login?next=secret" if is_third and third == "declined" else f"/plain/{table}/{ref}"
         return 207 if kind == "multi" else 422 if is_third else 200, {}

@@ -46,6 +46,9 @@ CASES = {
     "form": Case(VALID, writes="form-stored", acknowledged=(303,)),
     "form-to-login": Case(UNKNOWN, UNDECIDED, "form-declined", acknowledged=(303,)),
     "form-loses": Case(INVALID, writes="form-lost", acknowledged=(303,)),
+    "renamed": Case(VALID, writes="renamed-stored"),
+    "renamed-loses": Case(INVALID, writes="renamed-lost"),
+    "renamed-expires": Case(UNKNOWN, UNDECIDED, "renamed-expires"),
     "multi": Case(VALID, writes="multi-stored"),
     "multi-declines": Case(UNKNOWN, UNDECIDED, "multi-declined"),
     "multi-loses": Case(INVALID, writes="multi-lost", acknowledged=(207,)),
@@ -74,6 +77,8 @@ CASES = {
 }
 if not shutil.which("sqlite3"):
     del CASES["sql-shell"]
+if find_spec("pycurl") or find_spec("curl_cffi"):  # its blocks would count as using them
+    del CASES["sql-then-queue"]
 for _kind in ("http", "fast", "own"):
     for _client in (f"graphql-{_kind}", f"checked-graphql-{_kind}"):
         CASES[_client] = Case(VALID, writes="declines", client=_client)

@@ -77,7 +77,7 @@ def test_a_ledger_agrees_with_its_table(ledgers: Outcome, name: str) -> None:
     elif not case.is_seen:
         assert (evidence["acknowledged"], evidence["indeterminate"]) == (0, WRITES)
         assert "ref.acknowledge()" in check["reason"] or name == "expired"
-    elif case.writes in ("lossy", "moved-lossy", "keeps-ten", "form-lost", "multi-lost"):
+    elif case.writes in ("lossy", "moved-lossy", "keeps-ten", "form-lost", "multi-lost", "renamed-lost"):
         assert (evidence["acknowledged"], evidence["lost"]) == (WRITES, WRITES - len(rows))
     elif case.writes in ("plain", "busy", "moved", "declines", "queued", "auth"):
         assert (evidence["acknowledged"], evidence["retries"]) == (len(rows), WRITES * (case.client == "rpc"))

@@ -6,10 +6,16 @@ from typing import Any
 
 import pytest
 
+from swarmproof.judge.files import judge_file
+from swarmproof.records.histories.block_traces import BlockTrace
 from swarmproof.records.histories.ledgers import CONFIRMED, DECLINED, STOPPED
 from swarmproof.records.histories.operations import INFO
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.records.tracking.call_log import CallLog
+from swarmproof.records.tracking.call_outcomes import CallOutcome, Kind
+from swarmproof.report.outcome import export
+from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 from tests.workloads.test_ledger_checker import Shop
 
 LOGIN = "POST /orders -> 302"
@@ -151,6 +157,20 @@ def test_a_redirect_elsewhere_is_not_accused(tmp_path: Path, missing: str, store
         shop.write(ref, request=f"POST /form -> 302 to {path}")
     shop.read("abcd"[: len(stored)])
     assert result(shop)[0] == expected
+
+
+@pytest.mark.parametrize(("page", "expected"), [("/old-fig", "invalid"), ("/connexion", "unknown"), ("/", "unknown")])
+def test_a_page_that_is_named_after_the_request_is_its_own(tmp_path: Path, page: str, expected: str) -> None:
+    shop: Any = Shop(tmp_path)
+    for ref, location in zip("abcde", ["/ash", "/elm", "/oak", "/yew", page], strict=True):
+        call = CallOutcome(Kind.HTTP, "POST", "/form", request=b"title=Old+Fig")
+        CallLog().end_http(call, 302, location)
+        shop.write(ref, request=BlockTrace([BlockAttempt(call).stored()]))
+    shop.read("abcd")
+    assert result(shop)[0] == expected
+    exported = Path(export(shop.run.path, None)[1])
+    assert f'"error":"POST /form -> 302 to {page}"' in exported.read_text()
+    assert judge_file(exported).verdict == expected
 
 
 @pytest.mark.parametrize(("healed_s_before", "expected"), [(11, PLAIN), (13, ("invalid", ["late entries"]))])

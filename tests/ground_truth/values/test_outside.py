@@ -1,6 +1,7 @@
 """Requests outside the blocks excuse what they did and no loss, whatever they are called."""
 
 import json
+from types import SimpleNamespace
 
 import msgpack
 import pytest
@@ -66,6 +67,37 @@ def test_missing_writes(sent, named, gone, lost, has_ids):
         result = check(sent, named, gone=gone, has_ids=has_ids, seed=seed)
         assert (result.verdict, result.evidence["lost"]) == (("invalid", lost) if lost else ("unknown", None))
     assert check(sent, named, has_ids=has_ids).verdict == "valid"
+
+
+@pytest.mark.parametrize(
+    ("path", "clears", "steps", "lost"),
+    [
+        ("/cart/act", True, "abAabBab", None),
+        ("/act", True, "abAabAab", None),
+        ("/cart/orders/act", True, "abaAb", None),
+        ("/cart/orders/act", False, "ab-abABab", 1),
+        ("/cart/orders/act", False, "abAB!abAB", 2),
+        ("/cart/act", False, "ABabab!ABab", 4),
+    ],
+)
+def test_a_request_that_names_nothing(monkeypatch, path, clears, steps, lost):
+    """Users a and b write, or send the request (A, B). The server loses the latest entry (-) or all (!)."""
+    story, collector, owners = Story(), untracked.Untracked(), {}
+    users = {name: SimpleNamespace() for name in "ab"}
+    for number, step in enumerate(steps):
+        monkeypatch.setattr(untracked, "getcurrent", lambda step=step: users[step.lower()])
+        if step.islower():
+            story.write(ref_of(number), "new", request="POST /cart/orders -> 201")
+            untracked.note_write("orders", ref_of(number))
+            owners[ref_of(number)] = step
+        elif step.isupper():
+            times = {"sent_ns": story.now - 2, "ended_ns": story.now - 1}
+            collector.on_attempt(CallOutcome(Kind.HTTP, "POST", path, code=200, answer=Answer.REPLY, **times))
+            owners = {ref: user for ref, user in owners.items() if not clears or user != step.lower()}
+        else:
+            owners = dict(list(owners.items())[: -1 if step == "-" else 0])
+    result = story.check(dict.fromkeys(owners, "new"), outside=list(collector.about([])))
+    assert (result.verdict, result.evidence["lost"]) == ("invalid" if lost else "unknown", lost)
 
 
 def test_a_deletion_excuses_only_the_entries_that_it_names():

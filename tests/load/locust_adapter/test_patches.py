@@ -20,7 +20,6 @@ WRAPPED = {
     "gevent.hub.Hub": "handle_error",
     "gevent.ssl.SSLSocket": "read send write",
     "gevent.subprocess.Popen": "__init__",
-    "gevent.threadpool.ThreadPool": "spawn",
     "geventhttpclient.client.HTTPClient": "request",
     "geventhttpclient.connectionpool.ConnectionPool": "get_socket release_socket",
     "geventhttpclient.response.HTTPSocketPoolResponse": "read readline",

@@ -46,6 +46,11 @@ def test_a_subscriber_hears_each_writing_attempt_once(results, kind):
     ]
 
 
+def test_frequent_requests_outside_blocks_are_counted_once(results):
+    for examined, omitted in results["frequent"].values():
+        assert 0 < omitted == 40 - examined
+
+
 def test_urllib3_retries_are_counted(results):
     write = results["urllib3_retries http"]["writes"][0]
     assert (write["attempts"], write["error"]) == (3, "POST /orders -> 503, no response, 201")
@@ -85,7 +90,7 @@ def test_no_greenlet_is_kept_after_its_block(results):
         ("checkout", ["partial"]),
         ("stopped", ["stopped"]),
         ("audit", []),
-        ("redirect_elsewhere", ["confirmed"]),
+        ("redirect_elsewhere", ["diverted"]),
         ("login", []),
         ("failed_update", ["confirmed"]),
         ("failover", ["confirmed"]),

@@ -309,6 +309,20 @@ def package_named_like_a_client(_shop, orders):
         package.store(ref)
 
 
+@case("info info ok ok", ["requests"])
+def native_library_is_imported(shop, orders):
+    sys.modules["acurl"] = ModuleType("acurl")
+    with orders.write():
+        pass
+    with orders.write():
+        shop.send("", 200, to="/login")
+    with orders.write() as ref:
+        shop.send(ref, 200)
+    with orders.write(), locust.events.request.measure("CURL", "order"):
+        pass
+    del sys.modules["acurl"]
+
+
 @case("ok fail info", ["http"])
 def overridden(shop, orders):
     for number, (status, method) in enumerate([(500, "acknowledge"), (200, "refuse"), (200, "unknown")]):
@@ -342,6 +356,22 @@ def outside_blocks(shop):
         + ([call.decision.name] if call.decision else [])
         for call in heard
     ]
+
+
+def frequent_requests(shop):
+    """Return how many requests outside blocks were examined, and how many only counted."""
+    from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
+    from swarmproof.records.tracking.call_log import WATCHED, Moment
+    from swarmproof.workloads.ledger.recording import untracked
+
+    WATCHED.clear()
+    untracked._FIRST_REQUESTS, collector = 2, untracked.Untracked()
+    subscribe(collector.on_attempt, Moment.BEGUN)
+    for number in range(40):
+        shop.send("", 200 if number % 9 else "close", to=f"/orders/{number}")
+    unsubscribe(collector.on_attempt, Moment.BEGUN)
+    (kind,) = collector.about([])
+    return len(kind.ends_ns), kind.omitted
 
 
 def misuse():
@@ -390,6 +420,7 @@ def main(directory):
             shop.server.socket.close()
             results[f"{name} {kind}"] = {"received": shop.server.received, "writes": [], "causes": []}
     results["outside"] = {kind: outside_blocks(Shop(kind, environment)) for kind in ALL}
+    results["frequent"] = {kind: frequent_requests(Shop(kind, environment)) for kind in ("own", "http")}
     recorder.stop()
     for event in sorted(read_events(RunDirectory(directory)), key=lambda event: event.call_ns):
         if event.what == "write":

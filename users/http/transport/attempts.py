@@ -2,14 +2,21 @@
 
 from typing import Any
 
+from greenlet import getcurrent
+
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.http2 import StreamRefused
 from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.records.tracking.call_log import CallLog
-from swarmproof.records.tracking.call_outcomes import Delivery, peer_of
+from swarmproof.records.tracking.call_log import OBSERVERS, SKIPPED, CallLog, request_key
+from swarmproof.records.tracking.call_outcomes import READING, Delivery, peer_of
 from swarmproof.users.http.messages.encoder import Body, Template
 from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.transport.connection import HttpConnection
+
+
+def wants_decision(method: str, name: object) -> bool:
+    """Return whether anybody needs to know what the script makes of this request's response."""
+    return getcurrent() in OBSERVERS or (request_key(method, name) not in SKIPPED and method not in READING)
 
 
 class ObservedRequest:

@@ -20,9 +20,8 @@ def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **
     method = str(request_type).upper()
     if (log := log_for(method)) is None or log.is_reporting:
         return
-    is_ours = isinstance(details.get("start_time"), Recorded)
-    if is_ours and method == GRPC:  # the channel has reported the call
-        return
+    if isinstance(details.get("start_time"), Recorded) and (method == GRPC or not log.in_block):
+        return  # our own client has reported the call
     log.drop_unobserved()
     status, took_ms = getattr(details.get("response"), "status_code", None), details.get("response_time", 0)
     call = log.last if log.last and not log.last.is_reported else None
@@ -31,11 +30,9 @@ def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **
         sent_ns = monotonic_ns() - (int(took_ms * NS_PER_MS) if is_timed else 0)
         # An event of another type may time an SDK's request. Outside a block, the latest one may be long ago.
         if not (call and call.writes and (log.in_block or call.ended_ns > sent_ns)):
-            if is_ours and not log.in_block:
-                return
             call = _add(log, method, str(name), sent_ns, status, has_failed=bool(exception))
     call.name = str(name)
-    note_report(log, call, has_failed=bool(exception))
+    note_report(call, has_failed=bool(exception))
 
 
 # Our own clients may keep counting successes without an event (`swarmproof.load.recording.requests`).
@@ -45,7 +42,7 @@ on_request.skips_recorded = True  # type: ignore[attr-defined]
 def _add(log: CallLog, method: str, name: str, sent_ns: int, status: object, *, has_failed: bool) -> CallOutcome:
     path, query = split_url(name)
     only_reads = method in READING or (method == GRPC and is_standard_read(path))
-    call = CallOutcome(Kind.EVENT, method, path, name, sent_ns, query, only_reads=only_reads)
+    call = CallOutcome(Kind.EVENT, method, path, name, sent_ns, query, only_reads=only_reads, is_event=True)
     log.add_part(log.add(call), name)
     # `events.request.measure` reports a success when a `gevent.Timeout` or a kill passes through it.
     handled = sys.exception()
@@ -54,16 +51,16 @@ def _add(log: CallLog, method: str, name: str, sent_ns: int, status: object, *, 
         call.kind = Kind.HTTP
         log.end_http(call, status)
     elif has_failed or is_interrupted:
+        call.decision = Decision.FAILED
         log.end(call)
-        log.decide(call, Decision.FAILED)
     else:
         call.answer = Answer.REPLY
         log.end(call, Delivery.ANSWERED)
     return call
 
 
-def note_report(log: CallLog, call: CallOutcome, *, has_failed: bool) -> None:
+def note_report(call: CallOutcome, *, has_failed: bool) -> None:
     """Note the event of an attempt. Clients fail every 4xx by themselves, which is no decision of the script."""
     call.is_reported = True
     if has_failed and call.answer is Answer.REPLY and call.decision is None:
-        log.decide(call, Decision.FAILED)
+        call.decision = Decision.FAILED

@@ -59,9 +59,11 @@ def _sent(log: CallLog, sock: Any, data: bytes) -> None:
     if id(sock) in log.on_wire:
         log.add_part(log.on_wire[id(sock)][0], data, is_body=True)
     if log.in_block:
-        if data.startswith(_HTTP2_PREFACE) or (hasattr(sock, _ALPN) and getattr(sock, _ALPN)() == "h2"):
+        is_http2 = data.startswith(_HTTP2_PREFACE) or (hasattr(sock, _ALPN) and getattr(sock, _ALPN)() == "h2")
+        if is_http2 and not log.has_used_http2:  # what follows its `request` event only reads or closes the response
+            log.has_used_http2 = True
             log.note_unobserved("HTTP/2")
-        log.note_socket_use(has_sent=True)
+        log.note_traffic(data)
 
 
 def _received(sock: Any, result: Any, arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
@@ -116,7 +118,7 @@ def _connecting(original: Function) -> Function:
     def connect(sock: Any, *arguments: Any, **named: Any) -> Any:
         if (log := current_log()) and not log.is_covered and sock.type == socket.SOCK_STREAM:
             _give_up(log, id(sock))  # ids are used again
-            log.note_socket_use(has_sent=False)
+            log.note_traffic(b"")
         return original(sock, *arguments, **named)
 
     return connect

@@ -65,8 +65,8 @@ def leave_observed(leave: Function, response: Any, raised: tuple[Any, Any, Any],
     log, result = current_log() or CallLog(), script_result(response)
     if result is not None or raised[0] is not None:
         for call in calls:
-            log.decide(call, Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED)
+            call.decision = Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED
     try:
         return log.stating(leave, response, *raised)
     finally:
-        note_report(log, calls[0], has_failed=failure() is not None)
+        note_report(calls[0], has_failed=failure() is not None)

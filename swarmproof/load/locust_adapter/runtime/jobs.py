@@ -7,7 +7,6 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 from gevent import Greenlet, getcurrent
-from gevent.threadpool import ThreadPool
 
 from swarmproof.load.locust_adapter.patches import Function, around
 
@@ -31,14 +30,6 @@ def _submit(original: Function, executor: Any, function: Any, /, *arguments: Any
     for interceptor in _interceptors:
         submit = functools.partial(interceptor, submit)
     return submit(functools.partial(function, *arguments, **named))
-
-
-def intercept_native_jobs(replace: Callable[[Function], Function]) -> None:
-    """Let gevent's native threads run `replace(function)` for each function that they are given. Call it once."""
-
-    @around(ThreadPool, "spawn")
-    def spawn(original: Function, pool: Any, function: Function, /, *arguments: Any, **named: Any) -> Any:
-        return original(pool, replace(function), *arguments, **named)
 
 
 def inherit(attribute: str, derive: Callable[[Any], Any] = lambda value: value) -> None:

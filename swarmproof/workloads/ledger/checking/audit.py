@@ -12,9 +12,9 @@ from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import SAW, STOPPED, Reading
 from swarmproof.workloads.ledger.checking.entries import Entries
-from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit, release_deleted, reopen_deletions
+from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
 from swarmproof.workloads.ledger.checking.findings import WRITE_KINDS, Finding
-from swarmproof.workloads.ledger.checking.injected import reopen_steps
+from swarmproof.workloads.ledger.checking.indeterminate import reopen
 from swarmproof.workloads.ledger.checking.tally import Tally, tally
 from swarmproof.workloads.ledger.history import INDETERMINATE, LedgerHistory, ReadProblem
 
@@ -37,9 +37,8 @@ class Audit:
         self.origin: LedgerHistory = leader.origin if leader else ledger
         self.writes, self.steps = self.origin.writes, self.origin.steps
         self.how = ledger.read.how if ledger.read else Reading()
-        #: For each edit that an injected status has made indeterminate, why.
-        self.reopened = reopen_steps(ledger.steps, asked)
-        reopen_deletions(ledger.steps, asked)
+        #: For each edit that an injected status has made indeterminate, that status.
+        self.reopened = reopen(ledger.steps, asked)
         self.entries: Entries = leader.entries if leader else Entries(ledger)
         self.step_counts = self.entries.counts() if self.how.has_values or ledger.steps else {}
         self.outcomes: Ints = self._outcomes()
@@ -84,8 +83,10 @@ class Audit:
         """Compute the findings, or return why that is impossible."""
         if (read := self.ledger.read) is None:
             return ReadProblem.NOT_READ.describe("")
-        required = self.outcomes.copy()
-        released = release_deleted(self.entries, required) if not self.leader or self.how.has_values else []
+        entries, required, released = self.entries, self.outcomes.copy(), []
+        if not self.leader or self.how.has_values:  # an entry that may have been deleted need not exist
+            released = entries.rows[entries.having(entries.deletions()) & (entries.rows >= 0)].tolist()
+            required[released] = np.maximum(required[released], INDETERMINATE)
         counted = replace(tally(self.writes, required, read), released=released)
         if counted.is_ambiguous:
             return "the reader's values match both refs and ids; use refs that cannot be mistaken for ids"

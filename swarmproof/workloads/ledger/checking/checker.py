@@ -3,9 +3,8 @@
 The set checker cannot match these writes, because it knows neither server ids nor followers.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final
 
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.foreign.events import Event
@@ -20,17 +19,6 @@ from swarmproof.workloads.ledger.checking.findings import Cause, Doubt, conclude
 from swarmproof.workloads.ledger.checking.resource_checks import resource_checks, resource_doubts
 from swarmproof.workloads.ledger.checking.summary import as_check
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
-
-#: Each is asked about an audit that has a tally. None changes it, so their order does not matter.
-SOURCES: Final[Sequence[Callable[[Audit], Iterable[Doubt]]]] = (
-    doubts.incomplete_records,
-    doubts.of_leader,
-    doubts.injected_statuses,
-    doubts.missing_setup,
-    doubts.unconfirmed_values,
-    acknowledgements.undecided_writes,
-    outside_edits,
-)
 
 
 class LedgerChecker(Checker):
@@ -67,10 +55,16 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
 
 
 def _doubts_about(audit: Audit) -> Iterator[Doubt]:
+    """No source changes the audit, so their order does not matter."""
     yield from resource_doubts(audit)
     yield from acknowledgements.nothing_acknowledged(audit)
     if audit.tally is None:
         yield Doubt(Cause.NOT_COMPARABLE, audit.obstacle)
-    else:
-        for source in SOURCES:
-            yield from source(audit)
+        return
+    yield from doubts.incomplete_records(audit)
+    yield from doubts.of_leader(audit)
+    yield from doubts.injected(audit)
+    yield from doubts.missing_setup(audit)
+    yield from doubts.unconfirmed_values(audit)
+    yield from acknowledgements.undecided_writes(audit)
+    yield from outside_edits(audit)

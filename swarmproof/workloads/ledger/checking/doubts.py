@@ -10,6 +10,7 @@ from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.findings import (
     CAME_BACK,
+    DUPLICATED,
     LOST,
     LOST_EDITS,
     STALE_READS,
@@ -19,7 +20,8 @@ from swarmproof.workloads.ledger.checking.findings import (
     Doubt,
     Finding,
 )
-from swarmproof.workloads.ledger.checking.injected import doubtful_writes
+from swarmproof.workloads.ledger.checking.indeterminate import injected_statuses
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED
 
 
 def incomplete_records(audit: Audit) -> Iterator[Doubt]:
@@ -48,19 +50,24 @@ def of_leader(audit: Audit) -> Iterator[Doubt]:
         yield Doubt(Cause.LEADER, f"{text} for them; have the reader of {leader.name} return refs")
 
 
-def injected_statuses(audit: Audit) -> Iterator[Doubt]:
-    """A status that a fault has injected is no promise of the system."""
+def injected(audit: Audit) -> Iterator[Doubt]:
+    """A status that a fault has injected is no promise of the system, although the system may send it too."""
     if not audit.asked.injected:
         return
     # An acknowledged change shows that its entry was stored, whoever answered the write.
-    entries = audit.entries
+    entries, ends_ns = audit.entries, audit.writes.ends()
     changed = set(entries.rows[entries.having(entries.acknowledged(CHANGE))].tolist())
-    findings = [finding for finding in audit.of(*WRITE_KINDS) if finding.kind != LOST or finding.row not in changed]
-    if writes := doubtful_writes(findings, audit.origin, audit.asked):
-        count, why = len({finding.row for finding in writes}), next(iter(writes.values()))
-        yield Doubt(Cause.INJECTED_WRITE, f"{plural(count, 'write')} cannot be judged: {why}", writes)
-    if edits := audit.reopened:
-        yield Doubt(Cause.INJECTED_EDIT, f"{plural(len(edits), 'edit')} cannot be judged: {edits[0]}")
+    doubtful: dict[Finding, int] = {}
+    for finding in (found for found in audit.of(*WRITE_KINDS) if found.kind != LOST or found.row not in changed):
+        step = finding.step._replace(return_ns=int(ends_ns[finding.row]))
+        for status in injected_statuses(step, ACKNOWLEDGED if finding.kind == LOST else REFUSED, audit.asked):
+            # A script may repeat what it was told has not been applied.
+            if finding.kind != DUPLICATED or status in audit.origin.refused_statuses:
+                doubtful[finding] = status
+    if statuses := [*{finding.row: status for finding, status in doubtful.items()}.values(), *audit.reopened]:
+        text = f"{plural(len(statuses), 'write')} cannot be judged: a fault injected status {statuses[0]}"
+        remedy = "take it out of refused= and acknowledged=, or inject another status"
+        yield Doubt(Cause.INJECTED, f"{text}, which the script takes for an outcome; {remedy}", doubtful)
 
 
 def missing_setup(audit: Audit) -> Iterator[Doubt]:

@@ -2,6 +2,7 @@
 
 from array import array
 from bisect import bisect_right
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain, count, repeat
@@ -156,29 +157,16 @@ class Entries:
 
 def _owners(writes: Writes, steps: list[Step]) -> tuple[Ints, list[str]]:
     """Return the row of each step's write, and the keys that have none. Their numbers follow the last row."""
-    rows, ids = dict(zip(writes.refs, count())), _IdOwners(writes)
-    owners = np.fromiter(map(rows.get, map(attrgetter("key"), steps), repeat(-1)), np.int64, len(steps))
-    foreign: dict[str, int] = {}
-    for place in np.flatnonzero(owners < 0).tolist():
-        row = ids.at(step := steps[place])
-        owners[place] = foreign.setdefault(step.key, len(writes.refs) + len(foreign)) if row is None else row
+    by_ref, end_of = dict(zip(writes.refs, count())), writes.return_ns.__getitem__
+    owners = np.fromiter(map(by_ref.get, map(attrgetter("key"), steps), repeat(-1)), np.int64, len(steps))
+    by_id, foreign = defaultdict[str | None, list[int]](list), dict[str, int]()
+    if places := np.flatnonzero(owners < 0).tolist():
+        for row, server_id in sorted((*enumerate(writes.ids), *writes.further_ids), key=lambda pair: end_of(pair[0])):
+            by_id[server_id].append(row)
+    for place in places:
+        step = steps[place]
+        if rows := by_id.get(step.key):  # servers reuse ids, so one belongs to the latest write that had got it
+            owners[place] = rows[max(0, bisect_right(rows, step.call_ns, key=end_of) - 1)]
+        else:
+            owners[place] = foreign.setdefault(step.key, len(writes.refs) + len(foreign))
     return owners, list(foreign)
-
-
-class _IdOwners:
-    """Servers reuse the ids of deleted entries, so an id belongs to the latest write that had got it."""
-
-    def __init__(self, writes: Writes) -> None:
-        self._writes = writes
-        self._rows: dict[str, list[int]] | None = None
-
-    def at(self, step: Step) -> int | None:
-        writes = self._writes
-        if self._rows is None:
-            self._rows = {}
-            pairs = [*((row, one) for row, one in enumerate(writes.ids) if one is not None), *writes.further_ids]
-            for row, server_id in sorted(pairs, key=lambda pair: writes.return_ns[pair[0]]):
-                self._rows.setdefault(server_id, []).append(row)
-        if (rows := self._rows.get(step.key)) is None:
-            return None
-        return rows[max(0, bisect_right(rows, step.call_ns, key=writes.return_ns.__getitem__) - 1)]

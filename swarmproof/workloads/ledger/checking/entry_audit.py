@@ -10,9 +10,7 @@ import numpy as np
 
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.run_events import Bools, Ints
-from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
+from swarmproof.judge.run_events import Bools
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, READ, SAW, WRITE
 from swarmproof.workloads.ledger.checking.entries import Entries, Entry
@@ -26,30 +24,9 @@ from swarmproof.workloads.ledger.checking.findings import (
 )
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step, Writes
 
 _NULL: Final = values_of(None)
-#: A step that is in flight when a fault begins has been sent at most so long before.
-_IN_FLIGHT_NS: Final = 1_000_000_000
-
-
-def reopen_deletions(steps: list[Step], asked: Asked) -> None:
-    """Make a deletion that found nothing indeterminate if a proxy may have sent it twice: in a fault, or when slow."""
-    for place, step in enumerate(steps):
-        if step.outcome == REFUSED and step.kind == DELETE and step.trace.statuses & NOT_FOUND:
-            in_fault = (
-                step.call_ns <= (one.healed_ns or LARGEST) and step.return_ns >= one.requested_ns
-                for one in asked.faults
-            )
-            if step.return_ns - step.call_ns > _IN_FLIGHT_NS or any(in_fault):
-                steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
-
-
-def release_deleted(entries: Entries, outcomes: Ints) -> list[int]:
-    """Make the writes optional whose entries may have been deleted. Returns their rows."""
-    rows = entries.rows[entries.having(entries.deletions()) & (entries.rows >= 0)]
-    outcomes[rows[outcomes[rows] == ACKNOWLEDGED]] = INDETERMINATE
-    return list(rows.tolist())
 
 
 class EntryAudit:
@@ -229,24 +206,3 @@ def _written(entry: Entry) -> dict[str, set[str]]:
 def _is_foreign(values: Values | None, written: dict[str, set[str]]) -> bool:
     """Return whether some field has a value that was never written to its entry."""
     return any(name in written and digest_of(token) not in written[name] for name, token in fields_of(values))
-
-
-def unexplained_steps(entries: Entries, asked: Asked) -> Iterator[tuple[bool, str]]:
-    """Describe the indeterminate changes and deletions outside the faults, and yield whether they are the majority."""
-    if (windows := asked.fault_windows) is None:
-        return
-    is_open = entries.outcomes == INDETERMINATE
-    for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):
-        ended = [step for step in entries.edits(entries.of_kind(kind) & is_open) if _has_failed(step.trace)]
-        outside = [
-            step for step in ended if not any(first - _IN_FLIGHT_NS <= step.call_ns <= last for first, last in windows)
-        ]
-        if outside:
-            total = len(ended) + int((entries.of_kind(kind) & ~is_open).sum())
-            text = f"no fault explains {plural(len(outside), f'indeterminate {noun}')} of {grouped(total)}"
-            yield 2 * len(outside) > total, f"{text} ({outside[0].trace})"
-
-
-def _has_failed(trace: BlockTrace) -> bool:
-    """Return whether an indeterminate block ended by itself. That of a killed process has an empty trace."""
-    return trace.ending is Ending.RAISED or (trace.ending is Ending.COMPLETED and bool(trace.attempts))

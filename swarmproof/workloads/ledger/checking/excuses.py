@@ -1,7 +1,7 @@
 """Keeps what the script itself deleted or changed, outside a ledger's blocks, from being blamed on the application.
 
-A request puts the entries in doubt whose refs or ids it contains, unless it has left others intact. If the ledger does
-not know the ids that the script uses, only the numbers of requests and entries can be compared.
+A kind of request puts the entries in doubt that it concerns, unless it has left others of them intact. Those are the
+entries that it names or, if it names none, the earlier ones. Failing that, the numbers of requests and entries decide.
 """
 
 from collections import Counter, defaultdict
@@ -52,25 +52,26 @@ class _Excuses:
 
     def doubts(self) -> Iterator[Doubt]:
         audit = self._audit
-        #: By name, how many unidentified entries its requests have affected, and how many they may have.
-        counts, guesses = Counter[str](), Counter[str]()
         kinds = [OutsideRequests(*fields) for fields in audit.how.outside]
         kinds = [*kinds, *old_untracked.converted(audit.ledger, audit.everyone)] if self._wrong else []
+        #: By name, how many unidentified entries its requests have affected, and how many they may have.
+        counts, guesses = Counter({"": audit.edits.unmatched[self._effect] if audit.edits else 0}), Counter[str]()
         for kind in kinds:
             if keys := self._named_by(kind):
                 counts[kind.name] += kind.omitted
             if keys := keys or self._swept_by(kind):
                 yield self._doubt(keys, kind.name)
-        for kind in (kind for kind in kinds if any(at_ns < kind.last_ended_ns for at_ns in self._open.values())):
+        first_ns = min(self._open.values(), default=0)
+        for kind in filter(self._open_before, kinds):
+            later = sum(end_ns > first_ns for end_ns in kind.ends_ns) + kind.omitted
             knows_ids = kind.named or (kind.targets and not audit.ledger.resource and any(audit.writes.ids))
             if self._is_certain(kind) and not knows_ids:
-                counts[kind.name] += kind.unnamed + kind.omitted
+                counts[kind.name] += later
             elif self._may_affect_one_each(kind):
-                guesses[kind.name] += kind.unnamed + kind.omitted
-        counts[""] = audit.edits.unmatched[self._effect] if audit.edits else 0
-        if self._open and (both := counts + guesses).total() >= len(self._open):
-            yield self._doubt(list(self._open), both.most_common(1)[0][0])
-        elif self._open and counts.total() and self._effect == DELETE:
+                guesses[kind.name] += later
+        if explains_all := (counts + guesses).total() >= len(self._open):
+            counts += guesses
+        if self._open and counts.total() and (explains_all or self._effect == DELETE):
             yield self._doubt(list(self._open)[: counts.total()], counts.most_common(1)[0][0])
         elif counts[""] and not self._wrong and not (self._effect == DELETE and audit.how.lookup):
             yield self._doubt([], "")  # a list that never showed a key cannot show its edit
@@ -117,15 +118,29 @@ class _Excuses:
         return bool(self._tally.copies[row]) and self._audit.writes.return_ns[row] < at_ns and not is_rewritten
 
     def _swept_by(self, kind: OutsideRequests) -> list[str]:
-        """A request to a whole collection may affect all earlier entries: by its method, or since none is left."""
-        keys = [key for key, at_ns in self._open.items() if at_ns < kind.last_ended_ns]
+        """A request to a whole collection may affect all earlier entries."""
         if self._is_certain(kind):
-            return keys if kind.path and not kind.path.rstrip("/").endswith("}") else []
-        is_any_left = self._tally.copies[np.asarray(self._audit.writes.return_ns) < kind.last_sent_ns].any()
-        has_emptied = self._effect == DELETE and kind.targets == 1 and len(keys) == len(self._open) and not is_any_left
-        # A common prefix is not enough here: POST /api/session may follow a restart that has lost everything.
-        is_below = not kind.path or any(path[-1] in _segments(kind.path) for path in self._paths)
-        return keys if has_emptied and is_below else []
+            sweeps = bool(kind.path) and not kind.path.rstrip("/").endswith("}")
+        else:
+            sweeps = self._effect == DELETE and self._may_empty(kind)
+        return self._open_before(kind) if sweeps else []
+
+    def _open_before(self, kind: OutsideRequests) -> list[str]:
+        last_ns = max(kind.ends_ns, default=0)
+        return [key for key, at_ns in self._open.items() if at_ns < last_ns or (last_ns and kind.omitted)]
+
+    def _may_empty(self, kind: OutsideRequests) -> bool:
+        """Return whether the earlier entries are gone, at least its users', and not merely because of a restart."""
+        writes, faults, copies = self._audit.writes, self._audit.asked.faults, self._tally.copies
+        rows = [row for ref in kind.earlier_refs for row in self._rows.get(ref, ()) if row is not None]
+        rows = [row for row in rows if copies[row] or writes.refs[row] in self._wrong]  # blocks deleted the others
+        if copies[rows or np.asarray(writes.return_ns) < kind.last_sent_ns].any():
+            return False
+        if not kind.path or any(path[-1] in _segments(kind.path) for path in self._paths):
+            return (kind.targets == 1 or bool(rows)) and len(self._open_before(kind)) == len(self._open)
+        # Elsewhere, it may be the login after a restart that has lost everything.
+        is_repeated = any(writes.call_ns[row] > kind.first_sent_ns for row in rows)
+        return is_repeated and all(copies.any() and kind.first_sent_ns < fault.effect_ns for fault in faults)
 
     def _may_affect_one_each(self, kind: OutsideRequests) -> bool:
         """Return whether enough entries are affected for that. Away from the ledger's paths, the numbers must agree."""
@@ -136,7 +151,7 @@ class _Excuses:
         if has_other_effect or least > affected + (affected if self._effect == CHANGE else unnoticed):
             return False
         has_unknown_ids = kind.targets > 1 and not any(self._audit.writes.ids)
-        return self._is_near(kind) or (has_unknown_ids and 0 <= affected - count <= kind.unnamed - kind.succeeded)
+        return self._is_near(kind) or (has_unknown_ids and 0 <= affected - count <= len(kind.ends_ns) - kind.succeeded)
 
     def _is_certain(self, kind: OutsideRequests) -> bool:
         return _EFFECTS.get(kind.method) == self._effect and self._is_near(kind)

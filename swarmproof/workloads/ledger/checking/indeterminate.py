@@ -1,4 +1,4 @@
-"""What a ledger's indeterminate writes say about the run, where no fault accounts for them."""
+"""The outcomes that a fault makes indeterminate, and what those that no fault explains say about the run."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -9,13 +9,46 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.histories.ledgers import DECLINED, INDETERMINATE_WRITES, STALLED_LEDGER, STOPPED
+from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
+from swarmproof.records.histories.ledgers import CHANGE, DECLINED, DELETE, INDETERMINATE_WRITES, STALLED_LEDGER, STOPPED
 from swarmproof.records.run.observations import Observation
-from swarmproof.workloads.ledger.history import INDETERMINATE, Writes
+from swarmproof.workloads.ledger.checking.entries import Entries
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
 
 #: A ledger has stopped working if so many writes at its end came to nothing, and chance is less likely than this.
 _MIN_STALLED: Final = 5
 _CHANCE: Final = 0.001
+#: A step that is in flight when a fault begins has been sent at most so long before.
+_IN_FLIGHT_NS: Final = 1_000_000_000
+
+
+def injected_statuses(step: Step, outcome: int, asked: Asked) -> Iterator[int]:
+    """Yield the statuses with which a fault, and not the system, may have given a step this outcome."""
+    for injected in (injected for injected in asked.injected if injected.overlaps(step.call_ns, step.return_ns)):
+        if outcome == ACKNOWLEDGED and any(attempt.status == injected.status for attempt in step.trace.last_tries):
+            yield injected.status
+        if outcome == REFUSED and injected.replaced and injected.status in step.trace.statuses:
+            yield injected.status
+
+
+def reopen(steps: list[Step], asked: Asked) -> list[int]:
+    """Make the edits indeterminate whose outcome is no promise of the system. Returns their injected statuses."""
+    statuses = []
+    for place, step in enumerate(steps):
+        if asked.injected and (status := next(injected_statuses(step, step.outcome, asked), None)):
+            statuses.append(status)
+        elif step.outcome != REFUSED or not _may_have_deleted(step, asked):
+            continue
+        steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
+    return statuses
+
+
+def _may_have_deleted(step: Step, asked: Asked) -> bool:
+    """A deletion finds nothing if a proxy has sent it twice: in a fault, or when it was slow."""
+    faults = (fault for fault in asked.faults if fault.requested_ns <= step.return_ns)
+    in_fault = any(step.call_ns <= (fault.healed_ns or LARGEST) for fault in faults)
+    is_slow = step.return_ns - step.call_ns > _IN_FLIGHT_NS
+    return step.kind == DELETE and bool(step.trace.statuses & NOT_FOUND) and (in_fault or is_slow)
 
 
 def outside_faults(writes: Writes, asked: Asked) -> Bools:
@@ -42,17 +75,36 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     # A write that was found, or that the script saw declined, has had a definite result.
     decided = ~is_indeterminate | is_found | declined
     futile, total = ended & ~decided, len(writes.refs)
-    if len(rows := _stalled(writes, futile, decided, outside, asked)):
-        text = f"it stopped working: its last {plural(len(rows), 'write')} were neither acknowledged nor found"
-    elif 2 * len(rows := np.flatnonzero(futile & outside).tolist()) > total:
-        text = f"{grouped(len(rows))} of {plural(total, 'write')} were neither acknowledged nor found"
-    else:
-        if len(rows := np.flatnonzero(ended & outside).tolist()):
-            text = f"no fault explains {plural(len(rows), 'indeterminate write')} of {grouped(total)}"
-            yield Observation(INDETERMINATE_WRITES, name, f"{name}: {text}{_example(writes, rows[0])}")
+    stalled = _stalled(writes, futile, decided, outside, asked)
+    if not stalled and 2 * (futile & outside).sum() > total:
+        stalled = np.flatnonzero(futile & outside).tolist()
+    if rows := stalled or np.flatnonzero(ended & outside).tolist():
+        what = f"{plural(len(rows), 'indeterminate write')} of {grouped(total)}"
+        yield _unexplained(name, what, writes.trace(rows[0]), is_stalled=bool(stalled))
+
+
+def edit_observations(name: str, entries: Entries, asked: Asked) -> Iterator[Observation]:
+    """The same for changes and deletions. The block of a killed process has an empty trace."""
+    windows, is_open = asked.fault_windows, entries.outcomes == INDETERMINATE
+    if windows is None:
         return
+    for kind, noun in ((CHANGE, "indeterminate change"), (DELETE, "indeterminate deletion")):
+        steps = entries.edits(entries.of_kind(kind) & is_open)
+        steps = [step for step in steps if step.trace.ending is not Ending.STOPPED and step.trace != BlockTrace()]
+        total = len(steps) + int((entries.of_kind(kind) & ~is_open).sum())
+        for first, last in windows:
+            steps = [step for step in steps if not first - _IN_FLIGHT_NS <= step.call_ns <= last]
+        if steps:
+            what = f"{plural(len(steps), noun)} of {grouped(total)}"
+            yield _unexplained(name, what, steps[0].trace, is_stalled=2 * len(steps) > total)
+
+
+def _unexplained(name: str, what: str, example: BlockTrace, *, is_stalled: bool) -> Observation:
+    text = f"no fault explains {what} ({example})".removesuffix(" ()")
+    if not is_stalled:
+        return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
     remedy = "if that is a refusal, list its status in refused= or call ref.refuse()"
-    yield Observation(STALLED_LEDGER, name, f"{name}: {text}{_example(writes, rows[0])}; {remedy}")
+    return Observation(STALLED_LEDGER, name, f"{name}: it stopped working: {text}; {remedy}")
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:
@@ -73,7 +125,3 @@ def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, aske
 
 def _was_redirected(writes: Writes, row: int) -> bool:
     return any(attempt.is_redirect or attempt.hops for attempt in writes.trace(row).attempts)
-
-
-def _example(writes: Writes, row: int) -> str:
-    return f" ({text})" if (text := str(writes.trace(row))) else ""

@@ -27,7 +27,7 @@ def converted(ledger: LedgerHistory, everyone: Collection[LedgerHistory]) -> Ite
     for kind, method in ((DELETE, "DELETE"), (CHANGE, "PATCH")):
         count, name = untracked(kind, names, ledger, everyone)
         if count:
-            yield OutsideRequests(name, method, "", unnamed=count, last_ended_ns=LARGEST)
+            yield OutsideRequests(name, method, "", ends_ns=[LARGEST] * count)
 
 
 def untracked(

@@ -14,7 +14,6 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking import evidence, indeterminate
 from swarmproof.workloads.ledger.checking import findings as kinds
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.entry_audit import unexplained_steps
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, entries
 from swarmproof.workloads.ledger.checking.findings import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, Step
@@ -59,7 +58,7 @@ def as_check(audit: Audit, conclusion: Conclusion) -> Check:
 def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
     """A count is None if it is unknown."""
     ledger, outcomes = audit.ledger, audit.outcomes.copy()
-    if injected := conclusion.doubt(Cause.INJECTED_WRITE):
+    if injected := conclusion.doubt(Cause.INJECTED):
         outcomes[np.array([found.row for found in injected.findings if found.kind != DUPLICATED], int)] = INDETERMINATE
     facts: dict[str, Any] = {
         LEDGER: audit.name,
@@ -80,7 +79,7 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
         facts |= {"lost_writes": lost, "duplicated_writes": facts[DUPLICATED], "lost_at_least": False}
     if conclusion.gap:
         facts |= {"lost_at_least": True, LOST: facts[LOST] or None}
-    if injected:
+    if injected and injected.findings:
         facts[DUPLICATED] = facts[DUPLICATED] or None
     return facts
 
@@ -239,11 +238,8 @@ def _edit_observations(audit: Audit, stale: Sequence[kinds.Finding]) -> Iterator
             yield Observation(
                 records.UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost"
             )
-    for is_most, text in () if audit.leader else unexplained_steps(audit.entries, asked):
-        remedy = "; if that is a refusal, list its status in refused=" if is_most else ""
-        yield Observation(
-            records.STALLED_LEDGER if is_most else records.INDETERMINATE_WRITES, name, f"{name}: {text}{remedy}"
-        )
+    if not audit.leader:
+        yield from indeterminate.edit_observations(name, audit.entries, asked)
 
 
 def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) -> Iterator[Observation]:

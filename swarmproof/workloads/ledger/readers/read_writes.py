@@ -3,13 +3,13 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Set
-from typing import Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 import gevent
 
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.events import RecordedEvent, read_events
-from swarmproof.records.histories.ledgers import CHANGE, DELETE, DETAIL, LEDGER, UNOBSERVED, WRITE, ref_and_id
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, DETAIL, DIVERTED, LEDGER, UNOBSERVED, WRITE, ref_and_id
 from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 
@@ -71,7 +71,8 @@ class WriteCollector:
         self._max_acknowledged, self._edited = max_acknowledged, edited
         self._writes: dict[str, list[Write]] = {name: [] for name in ledgers}
         self._ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
-        self._retracted: set[str] = set()
+        #: By ref, what a later note has changed.
+        self._revised: dict[str, dict[str, Any]] = {}
         #: Of the ledgers that need more.
         self.acknowledged = dict.fromkeys(ledgers, 0)
         #: The ledgers that have a change or a deletion.
@@ -85,7 +86,9 @@ class WriteCollector:
             if server_id is not None:
                 self._ids[name].setdefault(ref, []).append(server_id)
             if UNOBSERVED in event.value[3:]:
-                self._retracted.add(ref)
+                self._revised[ref] = {"status": INFO}
+            elif DIVERTED in event.value[3:]:  # the judge may require it
+                self._revised[ref] = {"status": OK, "at_ns": event.call_ns}
         elif event.what in (CHANGE, DELETE):
             self.with_edits.add(name)
             if self._edited is not None:
@@ -99,8 +102,8 @@ class WriteCollector:
                 del self.acknowledged[name]
 
     def writes(self) -> dict[str, list[Write]]:
-        for some in self._writes.values() if self._retracted else ():
-            some[:] = [write._replace(status=INFO) if write.ref in self._retracted else write for write in some]
+        for some in self._writes.values() if self._revised else ():
+            some[:] = [write._replace(**self._revised.get(write.ref, {})) for write in some]
         return {name: list(_with_ids(some, self._ids[name])) for name, some in self._writes.items()}
 
 

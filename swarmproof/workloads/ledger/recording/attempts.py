@@ -1,6 +1,7 @@
 """The requests made in a `write()` block, and the outcome that follows from them."""
 
 import re
+from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
@@ -13,7 +14,7 @@ from swarmproof.records.tracking.call_outcomes import GRPC, REPEATING, Answer, C
 
 #: What may differ between the attempts of one operation: times, counters and random ids.
 _VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)")
-_FAILING: Final = (Decision.REJECTED, Decision.FAILED)
+_WORD: Final = re.compile(r"[^\W_]+")
 
 
 @dataclass(slots=True, eq=False)
@@ -64,7 +65,7 @@ class BlockAttempt:
     def failed(self) -> bool:
         """Whether it acknowledges nothing, whatever its status."""
         call = self.call
-        if call.decision in _FAILING or self.is_diverted:
+        if call.has_failed_check:
             return True
         if call.answer is Answer.REPLY:  # a streaming server sends its status before the work, but 201 means done
             return call.code != 201 and call.is_cut
@@ -99,6 +100,7 @@ class BlockAttempt:
         while hop:
             hops, hop = [hop.code, *hops], hop.previous_hop
         location = call.destination if self.is_redirect and status not in REPEATING else ""
+        location = call.path if self.is_diverted else location
         return StoredAttempt(
             self.method,
             _storable(self.path),
@@ -110,7 +112,12 @@ class BlockAttempt:
             call.decision is Decision.REJECTED,
             location and _storable(re.split(r"[;,\s]", location)[0]),
             tuple(hops),
+            bool(location) and set() < _words(_last_segment(location)) <= _words(call.request.decode(errors="replace")),
         )
+
+
+def _words(text: str) -> set[str]:
+    return set(_WORD.findall(unquote(text).lower()))
 
 
 def _storable(text: str) -> str:
@@ -208,7 +215,4 @@ def is_ambiguous(writing: Sequence[BlockAttempt], statuses: Statuses) -> bool:
 
 def times_sent(writing: Sequence[BlockAttempt]) -> int:
     """The attempts of the step that had the most."""
-    counts: dict[tuple[str, str], int] = {}
-    for attempt in writing:
-        counts[attempt.method, attempt.path] = counts.get((attempt.method, attempt.path), 0) + 1
-    return max(counts.values(), default=1)
+    return max(Counter((attempt.method, attempt.path) for attempt in writing).values()) if len(writing) > 1 else 1

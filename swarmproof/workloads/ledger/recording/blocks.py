@@ -8,11 +8,9 @@ from typing import Any, Final
 from urllib.parse import quote, quote_plus
 
 from gevent import Greenlet, GreenletExit, getcurrent
-from locust import events
 
-from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.runtime.jobs import Job, Submit, intercept_jobs
-from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, CallLog, Moment
+from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, WATCHED, CallLog, Moment
 from swarmproof.records.tracking.call_outcomes import CallOutcome, Delivery, Kind
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 
@@ -34,8 +32,6 @@ class Scope(CallLog):
         self.blocks = blocks
         #: With the blocks in which each began: a stream's messages may follow when others are open.
         self.by_call: dict[CallOutcome, tuple[BlockAttempt, list[Block]]] = {}
-        #: Unobserved libraries. False once the script has reported a result through the `request` event.
-        self._libraries: dict[str, bool] = {}
 
     def add(self, call: CallOutcome) -> CallOutcome:
         attempt = BlockAttempt(call, len(self.blocks))
@@ -51,25 +47,23 @@ class Scope(CallLog):
                 if form in part:
                     attempt.refs.add(block.ref)
 
-    def note_socket_use(self, *, has_sent: bool) -> None:
+    def note_traffic(self, data: bytes) -> None:
         for block in self.blocks:
             block.has_connected = True
-            block.has_sent |= has_sent
+            block.has_sent |= bool(data)
+            block.has_sent_ref |= any(form in data for form in block.forms)
 
-    def note_unobserved(self, client: str, *, is_related: bool = True, is_process: bool = False) -> None:
+    def note_unobserved(self, client: str, *, is_related: bool = True) -> None:
         """Add an attempt for a client whose requests cannot be seen. Unless `is_related`, it may only prepare one."""
-        last = self.last
-        if last and last.kind is Kind.UNSEEN and last.path == client and self.by_call[last][0].refs:
-            return
-        if is_process or self._libraries.setdefault(client, True):
-            attempt, _ = self.by_call[self.add(_unseen(client))]
-            attempt.refs.update(block.ref for block in self.blocks if is_related)
+        call = self.last
+        if call is None or call.path != client or self.by_call[call][1] != self.blocks:
+            call = self.add(_unseen(client))
+        self.by_call[call][0].refs.update(block.ref for block in self.blocks if is_related)
 
     def drop_unobserved(self) -> None:
         while self.last and self.last.kind is Kind.UNSEEN:
             attempt, blocks = self.by_call.pop(self.calls.pop())
             self.last = self.calls[-1] if self.calls else None
-            self._libraries[attempt.path] = False  # its later calls read or close the response
             for block in blocks:
                 block.attempts.remove(attempt)
 
@@ -82,9 +76,7 @@ class Scope(CallLog):
 #: By greenlet.
 SCOPES: Final[dict[Any, Scope]] = OBSERVERS
 
-#: The blocks whose refs are looked for in the requests of other greenlets, oldest first. A block without any request
-#: stays here after its end, as it may have queued one.
-WATCHED: Final[dict["Block", None]] = {}
+#: A block without any request stays in `WATCHED` after its end, as it may have queued one.
 _MAX_WATCHED: Final = 200
 OTHER_THREAD: Final = "another thread"
 
@@ -93,32 +85,35 @@ class Block:
     """Collects the attempts of one write, from its creation until `close`."""
 
     def __init__(self, ref: str) -> None:
-        if Moment.SENDING not in LISTENERS:
-            _subscribe()
+        LISTENERS.setdefault(Moment.BEGUN, [])  # otherwise clients report nothing
         self.ref = ref
         forms = {ref} if ref.isascii() and ref.isalnum() else {ref, quote(ref), quote_plus(ref), json.dumps(ref)[1:-1]}
         self.forms = [form.encode() for form in forms] if len(ref) >= MIN_SEARCHED_LENGTH else []
         self.attempts: list[BlockAttempt] = []
         self.greenlets: list[Any] = []
         self.jobs: list[Future[Any]] = []
-        #: Whether a client without an observer used a connection, and whether one sent anything.
-        self.has_connected = self.has_sent = False
-        #: An HTTP package that was called in the block.
-        self.http_package = ""
+        #: What the clients without an observer have done.
+        self.has_connected = self.has_sent = self.has_sent_ref = False
         #: Called if another greenlet sends the ref after the block has ended.
         self.on_late_request: Callable[[], None] | None = None
         self.is_closed = False
         self._owner = getcurrent()
-        blocks = SCOPES.setdefault(self._owner, Scope([])).blocks
-        blocks.append(self)
-        self.depth = len(blocks)
+        scope = SCOPES.setdefault(self._owner, Scope([]))
+        scope.blocks.append(self)
+        self.depth, scope.has_used_http2 = len(scope.blocks), False
 
     def watch(self) -> None:
         """Have `note_stray` called if a greenlet that does not work for this block sends its ref."""
         WATCHED[self] = None
-        _subscribe()
         if len(WATCHED) > _MAX_WATCHED:
             WATCHED.pop(next(iter(WATCHED)), None)
+
+    def look_for_ref(self, call: CallOutcome, part: bytes | bytearray) -> None:
+        """Notice a write that was handed to a greenlet, thread or older stream which does not work for this block."""
+        if any(form in part for form in self.forms):
+            is_write = call.kind in (Kind.HTTP, Kind.GRPC) and not call.only_reads  # other calls may be reads
+            if is_write and all(attempt.call is not call for attempt in self.attempts):
+                self.note_stray()
 
     def note_stray(self) -> None:
         """Note that the current greenlet is sending the ref in a writing request."""
@@ -146,27 +141,6 @@ class Block:
         return any(one.exception or isinstance(one.value, GreenletExit) for one in self.greenlets) or any(
             job.done() and (job.cancelled() or job.exception()) for job in self.jobs
         )
-
-
-def _find_strays(call: CallOutcome) -> None:
-    """Notice a write that was handed to a greenlet, thread or older stream which does not work for its block."""
-    if not WATCHED:  # the key stays, so clients keep reporting to blocks
-        LISTENERS[Moment.SENDING] = [other for other in LISTENERS[Moment.SENDING] if other is not _find_strays]
-    elif call.kind in (Kind.HTTP, Kind.GRPC):  # other calls may be reads
-        for block in list(WATCHED):
-            has_ref = any(form in call.latest_part for form in block.forms)
-            if has_ref and all(attempt.call is not call for attempt in block.attempts):
-                block.note_stray()
-
-
-def _subscribe(**_: Any) -> None:
-    subscribe(_find_strays, Moment.SENDING)
-
-
-@functools.cache
-def observe_from_test_start() -> None:
-    """A stream that a user opens before the first block may carry the writes of later ones."""
-    events.test_start.add_listener(_subscribe)
 
 
 def _on_spawn(greenlet: Any) -> None:

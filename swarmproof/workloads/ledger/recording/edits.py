@@ -1,18 +1,20 @@
 """The `with ledger.change(...)` and `with ledger.delete(...)` blocks. Their outcomes follow the rules of a write."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 
 from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import UNOBSERVED_EDIT, LedgerLog
 from swarmproof.records.histories.operations import OK
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
-from swarmproof.workloads.ledger.recording.blocks import OTHER_THREAD
+from swarmproof.workloads.ledger.recording.blocks import Block
 from swarmproof.workloads.ledger.recording.write import Write, Writer
 
 
 class Edit(Write):
     """A change of one entry or, without `values`, its deletion. `key` is the entry's ref or id."""
+
+    _late_cause = UNOBSERVED_EDIT
 
     def __init__(self, writer: Writer, key: object, place: Hashable, values: Values | None) -> None:
         super().__init__(writer, key, place, values)
@@ -32,20 +34,12 @@ class Edit(Write):
     def _log_begin(self, log: LedgerLog, client: int) -> int:
         return log.begin_edit(client, self._ref, self._values)
 
-    def _log_end(
-        self,
-        log: LedgerLog,
-        status: str,
-        trace: BlockTrace,
-        writing: Sequence[BlockAttempt],
-        raised: type[BaseException] | None,
-    ) -> None:
+    def _shows_its_client(self, block: Block) -> bool:
+        """Its request may name the entry by an id instead of the ref."""
+        return block.has_sent_ref or any(attempt.writes for attempt in block.attempts)
+
+    def _log_end(self, log: LedgerLog, status: str, trace: BlockTrace, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
         statuses = self._statuses
         is_open = (not (statuses.acknowledges(one) or statuses.refuses(one)) for one in writing)
         log.end_edit(self._number, self._ref, self._values, status, trace, may_repeat=status == OK and any(is_open))
-
-    def _retract(self) -> None:
-        self.usual.unobserved = OTHER_THREAD
-        if log := self._writer.log:
-            log._retract(self._ref, UNOBSERVED_EDIT)

@@ -4,32 +4,21 @@ import itertools
 import logging
 import secrets
 from collections import defaultdict
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
+from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending
 from swarmproof.records.histories.entry_values import Values
-from swarmproof.records.histories.ledgers import (
-    AMBIGUOUS,
-    CONFIRMED,
-    CONTRADICTED,
-    DECLINED,
-    ONLY_READS,
-    PARTIAL,
-    REFUSED_LAST,
-    STOPPED,
-    UNOBSERVED,
-    LedgerLog,
-    as_text,
-)
+from swarmproof.records.histories.ledgers import LedgerLog, as_text
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.traffic import address_of
-from swarmproof.records.tracking.call_outcomes import GRPC, REPEATING, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.tracking.call_outcomes import GRPC, CallOutcome, Decision, Delivery, Kind
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
     BlockAttempt,
@@ -47,18 +36,16 @@ from swarmproof.workloads.ledger.recording.blocks import (
     Block,
     follow_spawned_work,
 )
-from swarmproof.workloads.ledger.recording.opaque_clients import (
-    CALLS,
-    imported_packages,
-    note_use,
-    notice_opaque_clients,
-)
+from swarmproof.workloads.ledger.recording.opaque_clients import native_http_client, notice_opaque_clients
+from swarmproof.workloads.ledger.recording.untracked import note_write
 
 logger = logging.getLogger(__name__)
 
 MAX_KEY_LENGTH: Final = 512
-#: The search for unobserved clients is costly, so it ends at a place when so many blocks have had none.
+#: The search in the requests of other threads is costly, so it ends at a place when so many blocks have had none.
 WATCHED_BLOCKS: Final = 20
+
+_Raised = type[BaseException] | None
 
 
 @dataclass(slots=True)
@@ -79,7 +66,7 @@ class Usual:
     has_acknowledged: bool = False
     #: A block has used a client that raises on failure.
     has_sent: bool = False
-    #: The latest unobserved client.
+    #: `OTHER_THREAD`, once another thread has sent the ref of a block.
     unobserved: str = ""
 
 
@@ -177,6 +164,8 @@ class Ref(str):
 class Write:
     """The context manager that `Ledger.write` returns. It never suppresses an exception."""
 
+    _late_cause: str = records.UNOBSERVED
+
     def __init__(self, writer: Writer, given: object, place: Hashable, values: Values | None = None) -> None:
         self._writer, self._statuses, self._values = writer, writer.statuses, values
         self._ref = self._key(given)
@@ -184,7 +173,7 @@ class Write:
         self._id: str | None = None
         self._override: str | None = None
         self._block: Block | None = None
-        self._has_only_read = self._has_answered_id = False
+        self._has_answered_id = False
         self._number: int | None = None
 
     def __str__(self) -> str:
@@ -196,14 +185,7 @@ class Write:
     def _log_begin(self, log: LedgerLog, client: int) -> int:
         return log.begin_write(client, self._ref, self._values)
 
-    def _log_end(
-        self,
-        log: LedgerLog,
-        status: str,
-        trace: BlockTrace,
-        writing: Sequence[BlockAttempt],
-        raised: type[BaseException] | None,
-    ) -> None:
+    def _log_end(self, log: LedgerLog, status: str, trace: BlockTrace, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
         log.end_write(
             self._number,
@@ -212,9 +194,11 @@ class Write:
             server_id=self._id,
             attempts=times_sent(writing),
             request=trace,
-            cause=self._cause(list(writing), raised) if status == INFO and not self._override else "",
+            cause=cause,
             values=self._values,
         )
+        if status == OK:
+            note_write(self._writer.name, self._ref)
 
     def __enter__(self) -> Ref:
         if self._number is not None:
@@ -223,12 +207,9 @@ class Write:
         log = self._writer.log
         self._number = self._log_begin(log, getattr(getcurrent(), "minimal_ident", 0)) if log else 0
         self._block = Block(self._ref)
-        self._packages = imported_packages()
-        usual = self.usual
-        self._is_watched = bool(usual.unobserved) or usual.blocks < WATCHED_BLOCKS
+        self._is_watched = bool(self.usual.unobserved) or self.usual.blocks < WATCHED_BLOCKS
         if self._is_watched:
             self._block.watch()
-            CALLS.add(self._block, only_native=usual.has_acknowledged and not usual.unobserved)
         ref = Ref(self._ref)
         ref._write = self
         return ref
@@ -236,30 +217,40 @@ class Write:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         block, self._block = self._block, None
         assert block is not None
-        assert self._number is not None
-        CALLS.discard(block)
-        self._note_unobserved(block, kind)
+        if (
+            not (kind or self._override)
+            and (client := self._unseen_client(block))
+            and (scope := SCOPES.get(getcurrent()))
+        ):
+            scope.note_unobserved(client)
         block.close()
         block.attempts = join_hops(block.attempts, has_id=self._has_answered_id)
-        writing = self._writing(block)
-        self._has_only_read = (
-            bool(block.attempts) and not writing and all(map(self._statuses.acknowledges, block.attempts))
-        )
+        writing, usual = self._writing(block), self.usual
         status = self._override or self._outcome(block, writing, kind)
-        self.usual.blocks += 1
-        self.usual.has_sent |= block.has_sent
-        self.usual.has_acknowledged |= status == OK
-        if status == OK and self._is_watched and not (block.attempts or self.usual.has_sent or self._override):
+        usual.blocks += 1
+        usual.has_sent |= block.has_sent
+        usual.has_acknowledged |= status == OK
+        if status == OK and self._is_watched and not (block.attempts or usual.has_sent or self._override):
             block.on_late_request = self._retract
             block.watch()
         if log := self._writer.log:
-            if status == OK and any(attempt.call.lacks_setup for attempt in writing):
-                log.note_missing_setup(self._ref)
-            self._log_end(log, status, self._trace(block, writing, status, kind), writing, kind)
-            if status == OK:
-                self._note_servers(writing)
+            self._record(log, block, writing, status, kind)
         if self._writer._has_edits:
             note_block(self._writer.name, self._ref, self._id)
+
+    def _record(self, log: LedgerLog, block: Block, writing: list[BlockAttempt], status: str, raised: _Raised) -> None:
+        trace, cause = self._trace(block, writing, status, raised), ""
+        if status == OK:
+            self._note_servers(writing)
+            if any(attempt.call.lacks_setup for attempt in writing):
+                log.note_missing_setup(self._ref)
+            if not self._override and self._rests_on_diversion(writing):
+                status, cause = INFO, "" if self._statuses.is_refusal(writing[-1]) else records.DIVERTED
+        elif status == INFO and not self._override:
+            cause = self._cause(writing, raised)
+            if self.usual.blocks == 1 and not (raised or trace.has_failure):  # all will end like this
+                self._writer.warn(f"only the script can tell the outcome of {trace.advice()}")
+        self._log_end(log, status, trace, writing, cause)
 
     def assign(self, server_id: object) -> None:
         text = self._writer.key_text("an id", server_id)
@@ -274,9 +265,7 @@ class Write:
         self._override = status
         self.usual.overrides = True
 
-    def _trace(
-        self, block: Block, writing: list[BlockAttempt], status: str, raised: type[BaseException] | None
-    ) -> BlockTrace:
+    def _trace(self, block: Block, writing: list[BlockAttempt], status: str, raised: _Raised) -> BlockTrace:
         attempts = writing or block.attempts
         stored = [attempt.stored() for attempt in attempts[-MAX_ATTEMPTS:]]
         ending = Ending.COMPLETED if raised is None else Ending.STOPPED if raised is GreenletExit else Ending.RAISED
@@ -284,27 +273,32 @@ class Write:
         by_script = bool(writing) and (self._override == OK or is_declared)
         return BlockTrace(stored, ending, raised.__name__ if raised else "", by_script, len(attempts) - len(stored))
 
-    def _note_unobserved(self, block: Block, raised: type[BaseException] | None) -> None:
-        """Add an attempt for each client that has left only indirect signs."""
-        if (scope := SCOPES.get(getcurrent())) is None:
-            return
-        if not any(self._ref in one.refs for one in block.attempts):
-            for package in imported_packages() - self._packages:  # first imported in this block, so it was not watched
-                note_use(scope, package)
+    def _unseen_client(self, block: Block) -> str:
+        """Return a client that has left only indirect signs, and may have made the write."""
         usual = self.usual
-        if block.attempts or raised or usual.evidence:  # a block that does less than usual is indeterminate anyway
-            return
-        if block.http_package:
-            scope.note_unobserved(block.http_package)
-        elif block.has_connected and not block.has_sent and not usual.has_acknowledged:
-            scope.note_unobserved("a connection without a request")
-        elif usual.unobserved == OTHER_THREAD:  # its request may still be waiting in a queue
-            scope.note_unobserved(OTHER_THREAD)
+        if (package := native_http_client()) and usual.evidence < 2 and not self._shows_its_client(block):
+            return package
+        if block.attempts or usual.evidence:  # a block that does less than usual is indeterminate anyway
+            return ""
+        if block.has_connected and not block.has_sent and not usual.has_acknowledged:
+            return "a connection without a request"
+        return usual.unobserved  # its request may still be waiting in a queue
+
+    def _shows_its_client(self, block: Block) -> bool:
+        """Return whether the write itself was seen. A request without the ref or an id may be only a login."""
+        writing = [attempt for attempt in block.attempts if attempt.writes]
+        has_event = any(attempt.call.is_event for attempt in writing)
+        return block.has_sent_ref or has_event or (bool(writing) and self._identifies(writing))
+
+    def _rests_on_diversion(self, writing: list[BlockAttempt]) -> bool:
+        paths = {attempt.path for attempt in writing if attempt.is_diverted}
+        direct = (attempt for attempt in writing if not attempt.is_diverted and self._statuses.acknowledges(attempt))
+        return bool(paths and paths - {attempt.path for attempt in direct})
 
     def _retract(self) -> None:
         self.usual.unobserved = OTHER_THREAD
         if log := self._writer.log:
-            log._retract(self._ref)
+            log._retract(self._ref, self._late_cause)
 
     def _note_servers(self, writing: list[BlockAttempt]) -> None:
         """Where the write was acknowledged, if that is known for every step that may have stored it."""
@@ -327,50 +321,35 @@ class Write:
             return own
         return writing
 
-    def _cause(self, writing: list[BlockAttempt], raised: type[BaseException] | None) -> str:
+    def _cause(self, writing: list[BlockAttempt], raised: _Raised) -> str:
+        """Return why a write is indeterminate, if the judge has to know."""
         is_stopped, statuses = raised is GreenletExit, self._statuses
-        if raised is None and any(one.call.delivery in (Delivery.UNSEEN, Delivery.ONE_WAY) for one in writing):
-            return UNOBSERVED
-        if raised is None and self._has_only_read:
-            return ONLY_READS
+        if raised is None and any(attempt.call.delivery in (Delivery.UNSEEN, Delivery.ONE_WAY) for attempt in writing):
+            return records.UNOBSERVED
         if is_stopped and writing and writing[-1].status is None:  # it was interrupted, and has not failed
             writing = writing[:-1]
-        is_refused = any(map(statuses.acknowledges, writing)) and statuses.is_refusal(writing[-1])
-        if outcome([one for one in writing if one.refs], statuses) == OK and outcome(writing, statuses) != OK:
-            return CONTRADICTED if is_refused else PARTIAL
-        if outcome(writing, statuses) == OK and is_ambiguous(writing, statuses):
-            return CONTRADICTED if is_refused else AMBIGUOUS
-        if is_refused:
-            return REFUSED_LAST
-        if is_stopped:
-            return STOPPED
-        if any(
-            one.call.decision is Decision.REJECTED and one.status == 200 and not one.call.previous_hop
-            for one in writing
-        ):
-            return DECLINED
-        return CONFIRMED if self._may_be_confirmed(writing, raised) else ""
-
-    def _may_be_confirmed(self, writing: list[BlockAttempt], raised: type[BaseException] | None) -> bool:
-        """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
-        statuses = self._statuses
-        if any(map(statuses.is_refusal, writing)):
-            return False
-        if any(attempt.is_diverted and attempt.call.decision is not Decision.REJECTED for attempt in writing):
-            return True
-        # Unlike a 200, these statuses cannot wrap an error.
-        if any(one.call.decision is Decision.REJECTED and one.status in (201, 204) for one in writing):
-            return True
         if outcome(writing, statuses) == OK:
+            is_partial = is_ambiguous(writing, statuses)
+        else:
+            is_partial = outcome([attempt for attempt in writing if attempt.refs], statuses) == OK
+        if any(map(statuses.acknowledges, writing)) and statuses.is_refusal(writing[-1]):
+            return records.CONTRADICTED if is_partial else records.REFUSED_LAST
+        if is_partial or is_stopped:
+            return records.PARTIAL if is_partial else records.STOPPED
+        rejected = [attempt for attempt in writing if attempt.call.decision is Decision.REJECTED]
+        if any(attempt.status == 200 and not attempt.call.previous_hop for attempt in rejected):
+            return records.DECLINED
+        # Unlike a 200, these statuses cannot wrap an error.
+        is_confirmed = any(attempt.status in (201, 204) for attempt in rejected) or self._has_success(writing, raised)
+        return records.CONFIRMED if is_confirmed and not any(map(statuses.is_refusal, writing)) else ""
+
+    def _has_success(self, writing: list[BlockAttempt], raised: _Raised) -> bool:
+        """Whether the server may have confirmed an indeterminate write, so that its absence would be a loss."""
+        if outcome(writing, self._statuses) == OK:
             return raised is not None and self._identifies(writing) and writing[-1].has_result
         # A success after a failed first step is usually a report of that failure, unless it created something.
-        return any(
-            one.has_result
-            and statuses.acknowledges(one)
-            and self._identifies([one])
-            and (not place or one.status == 201)
-            for place, one in enumerate(writing)
-        )
+        steps = writing[:1] + [attempt for attempt in writing if attempt.status == 201]
+        return any(step.has_result and self._statuses.acknowledges(step) and self._identifies([step]) for step in steps)
 
     def _identifies(self, writing: list[BlockAttempt]) -> bool:
         return self._id is not None or any(one.refs for one in writing)
@@ -382,21 +361,19 @@ class Write:
             return 2
         return int(any(one.call.kind in (Kind.HTTP, Kind.GRPC) or not one.failed for one in observed))
 
-    def _outcome(self, block: Block, writing: list[BlockAttempt], raised: type[BaseException] | None) -> str:
+    def _outcome(self, block: Block, writing: list[BlockAttempt], raised: _Raised) -> str:
         self.usual.evidence = max(self.usual.evidence, self._evidence(writing))
+        if any(attempt.path == OTHER_THREAD for attempt in writing):
+            self.usual.unobserved = OTHER_THREAD
         if observe_imported_clients() != self._unobserved:  # a client was first imported in this block
             return INFO
         status = outcome(writing, self._statuses) if block.attempts else OK
         if status == FAIL:
             return INFO if block.has_running_work() else FAIL
-        if status == OK:
-            is_certain = not is_ambiguous(writing, self._statuses)
-            return OK if is_certain and self._is_complete(block, writing, raised) else INFO
-        if raised is None:
-            self._advise(block, writing)
-        return INFO
+        is_certain = status == OK and not is_ambiguous(writing, self._statuses)
+        return OK if is_certain and self._is_complete(block, writing, raised) else INFO
 
-    def _is_complete(self, block: Block, writing: list[BlockAttempt], raised: type[BaseException] | None) -> bool:
+    def _is_complete(self, block: Block, writing: list[BlockAttempt], raised: _Raised) -> bool:
         """Whether a block without a failed step has also made all its steps and accepted their responses."""
         usual, identified = self.usual, self._identifies(writing)
         if self._evidence(writing) < usual.evidence:  # such as a `return` between the login and the write
@@ -414,33 +391,3 @@ class Write:
             return has_all_steps
         usual.steps = min(steps, usual.steps or steps)
         return True
-
-    def _advise(self, block: Block, writing: list[BlockAttempt]) -> None:
-        """Warn where a healthy application would leave every write indeterminate."""
-        writer = self._writer
-        if not writing and all(map(writer.statuses.acknowledges, block.attempts)):
-            writer.warn("a block had no writing request, so it is indeterminate; call ref.acknowledge() if it wrote")
-        for attempt in writing:
-            if attempt.call.delivery is Delivery.ONE_WAY:
-                writer.warn(
-                    f"{attempt.path} gets no reply, so it is indeterminate; call ref.acknowledge() if it must arrive"
-                )
-            if attempt.is_diverted:
-                writer.warn(
-                    f"status {attempt.first.code} led to another page, so the write is indeterminate; "
-                    "call ref.acknowledge() if that page stores it"
-                )
-            if attempt.failed or writer.statuses.acknowledges(attempt) or writer.statuses.refuses(attempt):
-                continue
-            if attempt.is_unobserved:
-                self.usual.unobserved = attempt.path
-                writer.warn(
-                    f"a block used {attempt.path}, whose response swarmproof cannot see, so it is indeterminate; "
-                    "check the response in the block, and call ref.acknowledge() or ref.unknown()"
-                )
-            elif attempt.status in REPEATING:
-                writer.warn(f"status {attempt.status} was not followed, so the write is indeterminate")
-            elif attempt.status == 202:
-                writer.warn('status 202 is indeterminate unless the ledger has a deadline, such as within="30s"')
-            elif attempt.is_redirect:
-                writer.warn(f"a redirect is indeterminate; if it means success, pass acknowledged=[{attempt.status}]")
