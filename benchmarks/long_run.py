@@ -15,7 +15,8 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.core.units import NS_PER_S
+from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run.faults import FaultRecord, append_fault
@@ -73,7 +74,9 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
             outcomes = [0, each, 0, 0] if at_s in down else [each, 0, 0, 0]
             chosen = zip(NAMES, random.integers(len(times), size=len(NAMES)).tolist(), strict=True)
             operations = {name: {at_s: [outcomes, times[place], times[place]]} for name, place in chosen}
-            log.append({"clock": clock, "operations": operations, "span": [at_s * NS_PER_S, (at_s + 1) * NS_PER_S - 1]})
+            burst = [int(Ending.FAILED if at_s in down else Ending.SUCCEEDED), each, 0, US_PER_S - 1]
+            bursts, span = {name: {at_s: [burst]} for name in NAMES}, [at_s * NS_PER_S, (at_s + 1) * NS_PER_S - 1]
+            log.append({"clock": clock, "operations": operations, "bursts": bursts, "span": span})
         log.close()
     progress = ProgressWriter(run)
     for second in range(1, seconds + 1):
