@@ -3,6 +3,7 @@
 import math
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -11,6 +12,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages import costs, detection, figures, impact, periods, request_timeline, symptoms
 from swarmproof.judge.outages.availability import Availability
+from swarmproof.judge.outages.baseline import MIN_G, MIN_SHARE, Counts, tolerated_share
 from swarmproof.judge.outages.figures import (
     AROUND_S,
     BACK_FACTOR,
@@ -22,8 +24,7 @@ from swarmproof.judge.outages.figures import (
 )
 from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory, within
 from swarmproof.judge.outages.periods import BY_CHANCE, MIN_FAILURES, Period
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts, as_seconds
-from swarmproof.judge.outages.symptoms import MIN_G, MIN_SHARE
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR, as_seconds
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.latency import LatencyStore
@@ -69,10 +70,11 @@ class Timeline(request_timeline.Timeline):
         return next((second for second in self.good if second > at_s), None)
 
     def is_failing(self, at_s: int) -> bool:
-        return self._line.at(at_s).share > symptoms.tolerated_share(self.usual)
+        return self._line.at(at_s).share > tolerated_share(self.usual)
 
     def waits(self, first: int, stop: int, injected_s: int, healed_s: int, patience_s: float) -> Iterator[Trouble]:
-        window = detection.Window(first, stop, first, injected_s + 1, healed_s + 1, stop, patience_s)
+        fault = FaultRecord(0, "kill", "", requested_ns=first * NS_PER_S, figures={"exit_s": injected_s + 1 - first})
+        window = detection.Impact(fault, first, stop, healed_s + 1, next_s=stop, bound_s=patience_s)
         for wait in detection.waits_after_fault(self._line, window):
             seconds = max(int(wait.first_s), first), min(int(wait.last_s), stop - 1)
             yield Trouble(*seconds, not symptoms.is_hang(self._line, wait), wait.took_s)
@@ -88,6 +90,16 @@ class Exact(UserHistory):
         rows = np.zeros(len(call), ROW)
         rows["call"], rows["end"], rows["ok"], rows["writes"], rows["key"] = call, ret, is_ok, is_write, NO_KEY
         super().__init__(types, rows)
+
+    @cached_property
+    def successes(self) -> Ints:
+        """The sorted times at which successful operations ended."""
+        return self.times_of("end", self.rows["ok"])
+
+    @cached_property
+    def failures(self) -> Ints:
+        """The sorted times at which failed and unanswered operations were sent."""
+        return self.times_of("call", ~self.rows["ok"])
 
     def first_write_ns(self, fault: FaultRecord) -> int | None:
         return self.writes_resumed_ns(fault.requested_ns, costs.gap_begins_by_ns(fault))
@@ -189,7 +201,7 @@ def split(period: Period, line: Timeline, failures: Iterable[Trouble], exact: Ex
 def without_delays(waits: list[Trouble], line: Timeline, fault: FaultRecord, healed_s: float) -> list[Trouble]:
     """Drop the waits that a fault which only slows requests explains."""
     limit_s = STALL_FACTOR * line.median_s(fault.requested_ns // NS_PER_S + 1, int(healed_s))
-    return [wait for wait in waits if wait.last - wait.first - 1 > limit_s] if impact.only_slows(fault) else waits
+    return [wait for wait in waits if wait.last - wait.first - 1 > limit_s] if detection.only_slows(fault) else waits
 
 
 @dataclass(frozen=True, slots=True)

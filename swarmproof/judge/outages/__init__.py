@@ -3,6 +3,7 @@
 An outage needs a request that failed or was waiting. It lasted at least from the first such request to the last, and at
 most from the success before them to the success after them.
 
+baseline          whether counts of requests show a recovery
 history           the users' recorded operations, as one table
 old_seconds       bursts of requests for runs that recorded only whole seconds
 request_timeline  the counts and response times of a request name by the second
@@ -14,6 +15,7 @@ detection         the outages of a timeline after faults, and whether it recover
 silence           periods in which a busy name has no request at all
 stalls            streams that waited unusually long for data
 incidents         the outages and silences that the requests alone show
+closing           failures at the end of the load that prove no outage, but leave a recovery in doubt
 impact            the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold
 figures           counts and response times around an outage
 charts            the series and outage bands of the live page and the report

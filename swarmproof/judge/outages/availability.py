@@ -3,14 +3,15 @@
 import math
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages import old_seconds
+from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts, Timeline
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Burst, Ending
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 
@@ -34,8 +35,9 @@ class Failures(NamedTuple):
     first_s: float
     last_s: float
     requests: float
-    #: When the last of them was sent.
+    #: When the last of them was sent, and when it ended.
     sent_s: float
+    ended_s: float
     is_timeout: bool = False
 
 
@@ -53,6 +55,11 @@ class Wait(NamedTuple):
     def ended_s(self) -> float:
         """When they were answered or given up."""
         return self.sent_s + self.took_s
+
+
+def count_of(bursts: Iterable[Failures | Wait]) -> int:
+    """Count the requests of some bursts."""
+    return round(sum(burst.requests for burst in bursts))
 
 
 class Successes:
@@ -156,6 +163,8 @@ class Availability(Timeline):
         if flowing := list(self._flowing(stalled)):
             self.successes = Successes(successes + flowing)
         self.waits = sorted({wait for burst in stalled for wait in self._waits(burst) if wait.took_s > stalled_s})
+        #: No failure or wait began longer before its end.
+        self.longest_s = max(map(_took_s, stalled), default=0.0) + HANGS_S
         seconds: dict[int, list[float]] = defaultdict(lambda: [0.0, 0.0])
         for first_s, count in zip(self.successes.firsts, self.successes.counts, strict=True):
             seconds[int(min(first_s, end_s))][0] += count
@@ -165,7 +174,11 @@ class Availability(Timeline):
         self._active = list(self._counts)
         #: The seconds with a success, in order.
         self.good = [at_s for at_s, counts in self._counts.items() if counts.ok]
-        self.usual = self.counts(self.good[0], self.usual_until) if self.good else Counts(0, 0)
+        early = self.failures_in(self.good[0], self.usual_until) if self.good else []
+        #: The requests that ended in the usual seconds, from the first success on.
+        self.usual = Counts(
+            self.counts(0, self.usual_until).ok, count_of(burst for burst in early if burst.ended_s < self.usual_until)
+        )
 
     def at(self, at_s: int) -> Counts:
         """Count the successes and failures of one second."""
@@ -227,19 +240,12 @@ class Availability(Timeline):
         )
 
     def _failures(self, burst: Burst, stalled_s: float) -> Failures:
+        last = burst.last_sent_s, burst.last_ended_s
         if _took_s(burst) <= stalled_s:
-            return Failures(burst.first_ended_s, burst.last_ended_s, burst.requests, burst.last_sent_s)
-        # A later date keeps it out of the usual seconds, but must not put it behind all the successes that overtook it.
-        is_overtaken = burst.last_sent_s + self.in_flight_s < self.successes.before(math.inf) < self.usual_until
-        earliest_s = 0 if is_overtaken and not self.blur_s else self.usual_until
-        first_s = min(max(burst.first_sent_s + self.usual_s, earliest_s), burst.first_ended_s)
-        return Failures(
-            first_s,
-            max(first_s, burst.last_sent_s + 2 * self.blur_s),
-            burst.requests,
-            burst.last_sent_s,
-            is_timeout=True,
-        )
+            return Failures(burst.first_ended_s, burst.last_ended_s, burst.requests, *last)
+        first_s = burst.first_sent_s + self.usual_s
+        last_s = max(first_s, burst.last_sent_s + 2 * self.blur_s)
+        return Failures(first_s, last_s, burst.requests, *last, is_timeout=True)
 
     def _waits(self, burst: Burst) -> Iterator[Wait]:
         for sent_s, ended_s in ((burst.first_sent_s, burst.first_ended_s), (burst.last_sent_s, burst.last_ended_s)):

@@ -81,7 +81,7 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
         fault, is_unused = impact.fault, clients.misses(impact.fault)
         if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
             fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
-        attributed = replace(impact, outages=of_clients.outages | _unexplained(impact, direct))
+        attributed = replace(of_clients, outages=of_clients.outages | _unexplained(impact, direct))
         figures = {
             "outage_s": (impact.outage_s or None) if is_unused else impact.outage_s,
             "first_ack_s": None if is_unused else _first_ack_s(of_clients, history),
@@ -111,7 +111,10 @@ def _for_clients(impact: Impact, clients: Clients) -> Impact:
     if clients.misses(impact.fault):
         return replace(impact, outages={})
     names = {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
-    return replace(impact, outages={name: outage for name, outage in impact.outages.items() if name in names})
+    outages = {name: outage for name, outage in impact.outages.items() if name in names}
+    others = impact.outages.keys() - names
+    harmed = {name: until_s for name, until_s in impact.harmed_until_s.items() if name not in others}
+    return replace(impact, outages=outages, harmed_until_s=harmed)
 
 
 def _unexplained(impact: Impact, direct: Sequence[Impact]) -> dict[str, Outage]:
@@ -123,7 +126,8 @@ def _unexplained(impact: Impact, direct: Sequence[Impact]) -> dict[str, Outage]:
     return {
         name: outage
         for name, outage in impact.outages.items()
-        if outage.periods and not any(name in known and known[name].end_s >= outage.end_s for known in earlier)
+        if outage.periods
+        and not any(name in known and known[name].end_s >= outage.end_s for known in reversed(earlier))
     }
 
 

@@ -1,17 +1,23 @@
 """Finds the outages of a timeline after faults, and decides whether its requests recovered in time."""
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final
 
-from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait
-from swarmproof.judge.outages.periods import Incident, Period, failures_within, outages_around
-from swarmproof.judge.outages.reconnects import ScriptCause
+from swarmproof.core.intervals import joined
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait, count_of
+from swarmproof.judge.outages.baseline import tolerated_share
+from swarmproof.judge.outages.periods import IDLE, Incident, Period, failures_within, outages_around
+from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
-from swarmproof.judge.outages.symptoms import failing_after_fault, is_hang, tolerated_share
+from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
 from swarmproof.records.measurements.bursts import Ending
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.faults import FaultRecord
 
 #: Requests must work again this long after a heal: twenty election timeouts.
 RECOVERY_BOUND_S: Final = 10.0
@@ -24,6 +30,13 @@ ON_START_REQUESTS: Final = 3
 #: A success this soon after a fault may have been answered before it.
 IN_FLIGHT_S: Final = 0.25
 
+#: The kinds of fault that take several nodes down in turn.
+ROLLING: Final = "rolling-kill"
+IN_TURN: Final = (ROLLING, "rolling-restart", "restart")
+
+_SLOWING_KINDS: Final = frozenset({"slow-fsync", "cpu-limit"})
+_SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
+
 
 class State(Enum):
     """Whether a request name recovered by the end of a window."""
@@ -32,28 +45,6 @@ class State(Enum):
     FAILS = "failed or hung after the deadline"
     OPEN = "had not recovered when the period ended"
     UNTRIED = "was not requested again"
-
-
-@dataclass(frozen=True, slots=True)
-class Window:
-    """The time from one fault to the next: the whole seconds from `first` to before `stop`, of the monotonic clock."""
-
-    first: int
-    stop: int
-    #: When the fault began, when it was complete, when it was over, and when the next one began.
-    begin_s: float
-    injected_s: float
-    healed_s: float
-    next_s: float = math.inf
-    #: Requests must work again this long after `healed_s`.
-    bound_s: float = RECOVERY_BOUND_S
-    #: Whether requests are slowed on purpose, so that a wait is compared with the response times in the window.
-    is_slowed: bool = False
-
-    @property
-    def deadline_s(self) -> float:
-        """When requests must work again."""
-        return self.healed_s + self.bound_s
 
 
 @dataclass(slots=True)
@@ -72,14 +63,13 @@ class Outage:
     downtime: list[Period] = field(default_factory=list)
     #: Whether it succeeded between the fault and the deadline, whatever happened later.
     has_resumed: bool = False
-    #: Whether it was silent from the fault until the load ended, and what the users did meanwhile.
+    #: Whether it was silent from the fault until the load ended.
     has_ceased: bool = False
+    #: What leaves its recovery in doubt, as a clause.
     reason: str = ""
     #: How the script may have prolonged it. The state is then never `FAILS`.
     script_cause: ScriptCause | None = None
     incidents: list[Incident] = field(default_factory=list)
-    #: Until when the server held some of its requests while it answered others, as if one replica hung.
-    held_until_s: float = 0.0
 
     def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
         """Keep the parts of these outages that lie after the fault."""
@@ -111,92 +101,207 @@ class Outage:
         return max((part.last_s for part in self.incidents), default=0.0)
 
 
-def find_outages(name: str, line: Availability, windows: Sequence[Window]) -> dict[int, Outage]:
-    """Return what happened to a timeline, by the index of each window that began after its first success."""
-    examined = {index: window for index, window in enumerate(windows) if line.successes.between(0, window.begin_s)}
-    troubles = [period for window in examined.values() for period in _troubles(line, window)]
-    incidents = list(outages_around(name, line, troubles, [window.begin_s for window in windows]))
-    return {index: _examine(line, window, incidents) for index, window in examined.items()}
+@dataclass(slots=True)
+class Impact:
+    """One fault and the `outages` in its window, by request name. Times are seconds of the monotonic clock.
 
-
-def troubled_until_s(line: Availability, window: Window) -> float:
-    """Return until when a fault may have harmed a name that first succeeded after it began; 0 if nothing suggests that.
-
-    What is usual for such a name is unknown, so this raises only the upper bound of the recovery time.
+    The window has the whole seconds from `first` to before `stop`. At `healed_s` this and all earlier faults were over.
     """
-    if window.is_slowed or not line.successes.firsts or line.failures_in(0, window.begin_s):
-        return 0.0
-    during = window.begin_s, min(window.healed_s, window.next_s)
-    released = (wait.ended_s for wait in line.waits_in(*during) if abs(wait.ended_s - window.healed_s) < IN_FLIGHT_S)
-    return max([0.0, *released, *(failures.last_s for failures in line.failures_in(*during))])
+
+    fault: FaultRecord
+    first: int
+    stop: int
+    healed_s: float
+    outages: dict[str, Outage] = field(default_factory=dict)
+    #: Whether no request succeeded while the fault was in effect, or a busy name fell silent then.
+    is_blackout: bool = False
+    #: When this and earlier faults restarted a server that the users had connected to, at the earliest.
+    restarts_s: tuple[float, ...] = ()
+    #: When requests succeeded again after that blackout.
+    resumed_s: float = 0.0
+    #: By name, until when single requests may have been harmed. This raises only the upper bound of the recovery.
+    harmed_until_s: dict[str, float] = field(default_factory=dict)
+    #: When the next fault began.
+    next_s: float = math.inf
+    bound_s: float = RECOVERY_BOUND_S
+
+    def script_cause(self, latency: LatencyStore, name: str) -> ScriptCause | None:
+        """Return how the script may have prolonged an outage of this name; None if it cannot have."""
+        return Reconnects(latency, name, self.stop).cause(self.begin_s, self.healed_s, self.deadline_s, self.restarts_s)
+
+    @property
+    def deadline_s(self) -> float:
+        """When requests must work again."""
+        return self.healed_s + self.bound_s
+
+    @property
+    def begin_s(self) -> float:
+        """When the fault was requested."""
+        return self.fault.requested_ns / NS_PER_S
+
+    @property
+    def injected_s(self) -> float:
+        """When the injection was complete, for example when the last node that it killed had exited."""
+        if self.fault.kind in IN_TURN:
+            return self.healed_s
+        return self.begin_s + (self.fault.figures.get("exit_s") or self.fault.figures.get("cut_s") or 0)
+
+    @property
+    def unrecovered(self) -> list[str]:
+        """The request names whose outage was not seen to end."""
+        return [name for name, outage in self.outages.items() if not outage.has_ended]
+
+    @property
+    def is_observed(self) -> bool:
+        """Whether any name was requested again after the fault."""
+        return any(outage.state is not State.UNTRIED for outage in self.outages.values())
+
+    @property
+    def is_untested(self) -> bool:
+        """Whether the requests show neither an outage nor that anything worked during the fault."""
+        return self.is_blackout and not any(outage.longest_s for outage in self.outages.values())
+
+    @property
+    def outage_s(self) -> float | None:
+        """The most that an outage of any name lasted; 0 without one, None if that or its end was not seen."""
+        if self.unrecovered or not self.is_observed or self.is_untested:
+            return None
+        return round(max(outage.longest_s for outage in self.outages.values()), 4)
+
+    @property
+    def downtime(self) -> list[Period]:
+        """The periods in which any name had an outage, in seconds since the fault."""
+        periods = joined(period for outage in self.outages.values() for period in outage.downtime)
+        return [(begin - self.begin_s, end - self.begin_s) for begin, end in periods]
+
+    @property
+    def recovery_s(self) -> float | None:
+        """The most time from the fault until every name worked again; 0 without an outage, None if it is unknown."""
+        if self.outage_s is None or self.fault.kind in IN_TURN:
+            return self.outage_s
+        ends_s = (outage.end_s for outage in self.outages.values())
+        return round(max(self.begin_s, self.resumed_s, *self.harmed_until_s.values(), *ends_s) - self.begin_s, 4)
+
+    @property
+    def outage_at_least_s(self) -> float:
+        """The least that the longest outage lasted."""
+        return round(max((outage.at_least_s for outage in self.outages.values()), default=0.0), 4)
+
+    @property
+    def recovery_at_least_s(self) -> float:
+        """The time from the fault until a request last failed or waited."""
+        if self.fault.kind in IN_TURN:
+            return self.outage_at_least_s
+        return round(max([0.0, *(outage.last_s - self.begin_s for outage in self.outages.values())]), 4)
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether the run recorded exact times. Otherwise they are rounded outwards to whole seconds."""
+        return all(outage.is_exact for outage in self.outages.values() if outage.periods)
 
 
-def _troubles(line: Availability, window: Window) -> Iterator[Period]:
+def only_slows(fault: FaultRecord) -> bool:
+    """Whether a fault is meant to delay requests, and caused no election."""
+    if fault.figures.get("new_leader_s") is not None:
+        return False
+    toxics = set(fault.toxics)
+    return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
+
+
+def examine(name: str, line: Availability, impacts: Sequence[Impact], stalls: Sequence[Incident] = ()) -> None:
+    """Add to each impact what happened to one name. Only a name that had succeeded, or stalled, can have an outage."""
+    worked_s = line.successes.after(0)
+    troubles = [period for impact in impacts if worked_s < impact.begin_s for period in _troubles(line, impact)]
+    incidents = list(outages_around(name, line, troubles, [impact.begin_s for impact in impacts]))
+    for impact in impacts:
+        first = bisect_left(incidents, impact.begin_s - IN_FLIGHT_S - 2 * line.blur_s, key=lambda part: part.last_s)
+        until_s = max(impact.next_s, impact.begin_s + IN_FLIGHT_S + 2 * line.blur_s)
+        stop = bisect_left(incidents, until_s, key=lambda part: part.first_s) if worked_s < impact.begin_s else 0
+        stalled = [
+            stall
+            for stall in stalls
+            if stall.end_s > impact.begin_s and stall.begin_s < min(impact.stop, impact.deadline_s)
+            if not (stall.has_ended and only_slows(impact.fault))
+        ]
+        if worked_s < impact.begin_s or stalled:
+            impact.outages[name] = _outage(line, impact, incidents[first:stop] + stalled)
+        if worked_s < math.inf and not only_slows(impact.fault):
+            impact.harmed_until_s[name] = max(_harmed(line, impact, had_outage=stop > first), default=0.0)
+
+
+def _troubles(line: Availability, impact: Impact) -> Iterator[Period]:
     if line.failures:
-        yield from failures_within(line, failing_after_fault(line, window.first, window.stop))
+        yield from failures_within(line, failing_after_fault(line, impact.first, impact.stop))
     if not line.usual.failed:  # users that wait for a timeout send too little to make up a share of the requests
-        during = line.failures_in(window.first, min(window.healed_s, window.stop))
+        during = line.failures_in(impact.first, min(impact.healed_s, impact.stop))
         limit = tolerated_share(line.usual)
         yield from (burst[:2] for burst in during if burst.is_timeout or line.at(int(burst.first_s)).share > limit)
-    yield from (wait[:2] for wait in waits_after_fault(line, window))
+    yield from (wait[:2] for wait in waits_after_fault(line, impact))
 
 
-def waits_after_fault(line: Availability, window: Window) -> Iterator[Wait]:
+def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Wait]:
     """Yield the waits that are outages. The longer ago the fault, the more likely is a request merely slow."""
     delay_s = 0.0
-    if window.is_slowed:
+    if only_slows(impact.fault):
         delay_s = HANGS_S + STALL_FACTOR * line.median_s(
-            int(window.begin_s) + 1, int(min(window.healed_s, window.stop))
+            int(impact.begin_s) + 1, int(min(impact.healed_s, impact.stop))
         )
-    worked_s = line.successes.after(window.injected_s + IN_FLIGHT_S)
-    first_until_s = max(window.begin_s + HANGS_S, min(max(worked_s, window.injected_s + HANGS_S), window.healed_s))
-    for wait in line.waits_in(0, window.next_s):
+    worked_s = line.successes.after(impact.injected_s + IN_FLIGHT_S)
+    first_until_s = max(impact.begin_s + HANGS_S, min(max(worked_s, impact.injected_s + HANGS_S), impact.healed_s))
+    for wait in line.waits_in(impact.begin_s - line.longest_s, impact.next_s):
         is_delayed = wait.ending == Ending.SUCCEEDED and wait.last_s - wait.first_s < delay_s
-        if wait.last_s < window.begin_s - line.blur_s or is_delayed:
+        if wait.last_s < impact.begin_s - line.blur_s or is_delayed:
             continue
         is_first = wait.sent_s <= first_until_s
-        is_soon = wait.sent_s <= window.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf
-        is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= window.bound_s
+        is_soon = wait.sent_s <= impact.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf
+        is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= impact.bound_s
         if is_first or (is_hang(line, wait) and (is_soon or is_endless) and wait.first_s < line.end_s - HANGS_S):
             yield wait
 
 
-def _examine(line: Availability, window: Window, incidents: Sequence[Incident]) -> Outage:
-    successes, deadline_s, blur_s = line.successes, window.deadline_s, line.blur_s
-    worked_s = successes.after(window.begin_s + IN_FLIGHT_S + blur_s)
-    found = [
-        part
-        for part in incidents
-        if part.last_s + 2 * blur_s >= window.begin_s - IN_FLIGHT_S
-        and part.first_s < max(window.next_s, window.begin_s + IN_FLIGHT_S + 2 * blur_s)
-        # Trouble that came and went after a recovery in time has another cause.
-        and (part.series_s <= deadline_s or not part.has_ended or worked_s > part.first_s)
-    ]
-    outage = Outage(State.WORKS, line.counts(window.first, window.stop).failed, [], is_exact=not blur_s)
-    outage.has_resumed = successes.between(window.injected_s + HANGS_S + blur_s, min(window.next_s, deadline_s)) > 0
-    outage.set_incidents(found, window.begin_s)
-    if found:
-        last = found[-1]
-        is_late = min(last.last_s, window.next_s, line.end_s) >= deadline_s
-        is_brief_relapse = worked_s < last.series_s > deadline_s and last.last_s - last.series_s < RELAPSE_S
-        outage.has_ended = last.has_ended
-        outage.held_until_s = max(_held_until_s(line, window), default=0.0)
-        if is_late and not is_brief_relapse:
-            outage.state = State.FAILS
-        elif not last.has_ended:
-            outage.state = State.OPEN
-    elif worked_s == math.inf:
+def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -> Outage:
+    successes, deadline_s, blur_s = line.successes, impact.deadline_s, line.blur_s
+    worked_s = successes.after(impact.begin_s + IN_FLIGHT_S + blur_s)
+    # Trouble that came and went after a recovery in time has another cause.
+    found = [part for part in incidents if part.series_s <= deadline_s or not part.has_ended or worked_s > part.first_s]
+    # The first fault is also charged with the requests that were in flight.
+    pending = line.failures_in(0, impact.first) if impact.first == line.usual_until < impact.stop else []
+    failed = line.counts(impact.first, impact.stop).failed + count_of(
+        burst for burst in pending if burst.ended_s >= impact.first
+    )
+    outage = Outage(State.WORKS, failed, [], is_exact=not blur_s, has_ended=all(part.has_ended for part in found))
+    outage.has_resumed = successes.between(impact.injected_s + HANGS_S + blur_s, min(impact.next_s, deadline_s)) > 0
+    outage.set_incidents(found, impact.begin_s)
+
+    def misses_deadline(part: Incident) -> bool:
+        is_brief_relapse = worked_s < part.series_s > deadline_s and part.last_s - part.series_s < RELAPSE_S
+        is_late = min(part.last_s, impact.next_s, line.end_s) >= deadline_s
+        return is_late and not is_brief_relapse and part.symptom != IDLE
+
+    if any(map(misses_deadline, found)):
+        outage.state = State.FAILS
+    elif not outage.has_ended:
+        outage.state = State.OPEN
+    elif not found and worked_s == math.inf:
         # Its failures may be too few to tell from its usual ones.
-        outage.has_ended = not line.failures_in(window.begin_s, math.inf)
+        outage.has_ended = not line.failures_in(impact.begin_s, math.inf)
         outage.state = State.UNTRIED if outage.has_ended else State.OPEN
         if not outage.has_ended:
-            outage.set_incidents(list(outages_around("", line, [(line.end_s, line.end_s)])), window.begin_s)
+            outage.set_incidents(list(outages_around("", line, [(line.end_s, line.end_s)])), impact.begin_s)
     return outage
 
 
-def _held_until_s(line: Availability, window: Window) -> Iterator[float]:
-    """Yield the ends of waits that others overtook: early on, or until the heal. A client's backoff does neither."""
-    for wait in () if window.is_slowed else line.waits_in(window.first, min(window.healed_s, window.next_s)):
-        is_held = wait.ended_s - wait.last_s > max(HANGS_S + 2 * line.blur_s, wait.took_s / 2)
-        if wait.ending == Ending.SUCCEEDED and (is_held or abs(wait.ended_s - window.healed_s) < IN_FLIGHT_S):
+def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator[float]:
+    """Yield the ends of requests that the fault may have harmed while others succeeded, as when one replica is down."""
+    during = impact.first, min(impact.healed_s, impact.next_s)
+    if line.failures and line.failures[0].first_s >= impact.begin_s:
+        yield from (
+            burst.last_s
+            for burst in line.failures_in(*during)
+            if line.at(int(burst.first_s)).share > MIN_UNPLANNED_SHARE
+        )
+    for wait in line.waits_in(*during):
+        # Others overtook it early on, or the heal released it. A client's backoff does neither.
+        is_held = had_outage and wait.ended_s - wait.last_s > max(HANGS_S + 2 * line.blur_s, wait.took_s / 2)
+        if wait.ending == Ending.SUCCEEDED and (is_held or abs(wait.ended_s - impact.healed_s) < IN_FLIGHT_S):
             yield wait.ended_s

@@ -71,19 +71,9 @@ class UserHistory:
         return self if chosen.all() else UserHistory({WITH_HISTORY}, self.rows[chosen])
 
     @cached_property
-    def successes(self) -> Ints:
-        """The sorted times at which successful operations ended."""
-        return self._sorted("end", self.rows["ok"])
-
-    @cached_property
     def acknowledged_writes(self) -> Ints:
         """The sorted times at which writes were acknowledged."""
-        return self._sorted("end", self.rows["ok"] & self.rows["writes"])
-
-    @cached_property
-    def failures(self) -> Ints:
-        """The sorted times at which failed and unanswered operations were sent."""
-        return self._sorted("call", ~self.rows["ok"])
+        return self.times_of("end", self.rows["ok"] & self.rows["writes"])
 
     @cached_property
     def completed(self) -> tuple[Ints, Ints, Bools]:
@@ -110,7 +100,8 @@ class UserHistory:
         ended = np.flatnonzero(self.rows["end"] != NEVER)
         return ended[np.argsort(self.rows["end"][ended], kind="stable")]
 
-    def _sorted(self, column: str, chosen: Bools) -> Ints:
+    def times_of(self, column: str, chosen: Bools) -> Ints:
+        """Return the sorted times of some rows."""
         return np.sort(self.rows[column][chosen & ~self.rows["rejected_cas"]])
 
 

@@ -14,24 +14,28 @@ from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.outages.availability import HANGS_S, Availability
+from swarmproof.judge.outages.availability import HANGS_S, Availability, count_of
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
-    IDLE,
     LATE_S,
     LUCK,
     MIN_FAILURES,
-    STALLED,
     Incident,
     failures_within,
     narrowed,
     outages_around,
 )
 from swarmproof.judge.outages.silence import Demand, Gap
-from swarmproof.judge.outages.stalls import Proof, find_stalls
-from swarmproof.judge.outages.symptoms import HANG_FACTOR, failing_unexpectedly, hanging_unexpectedly
+from swarmproof.judge.outages.stalls import stalls_of
+from swarmproof.judge.outages.symptoms import (
+    HANG_FACTOR,
+    failing_suspiciously,
+    failing_unexpectedly,
+    hanging_unexpectedly,
+    held_together,
+)
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import OK, RESPONSE, LatencyStore
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
@@ -127,16 +131,18 @@ def find_incidents(
             found += _given_up(name, line, demand)
     suspicions = [incident for incident in found if incident.is_suspicion]
     found = narrowed([incident for incident in found if not incident.is_suspicion], filter(is_witness, pooled))
-    for stall in _stalled_streams(latency, demand):
-        (suspicions if stall.is_suspicion else found).append(stall)
+    streams = latency.evidence.streams
+    for stall in (stall for name in streams.by_name for stall in stalls_of(streams, name)):
+        if not demand.was_late(int(stall.begin_s), int(stall.end_s)):
+            (suspicions if stall.is_suspicion else found).append(stall)
     explained = {member for outage in found for member in subjects.get(outage.name, ())}
     for outage in heapq.nlargest(_MAX_TOGETHER, pooled, key=lambda outage: (outage.name, outage.length_s)):
-        if not _is_accounted_for(outage, found):
+        if not _merge_into(found, outage):
             for confirmed in _confirmed(latency, outage, set(pools[outage.name]) - explained):
                 (suspicions if confirmed.is_suspicion else found).append(confirmed)
     # Users that fail or wait at one step do not send the next.
     gaps = [(name, gap) for name, gap in gaps if not any(_accounts_for(outage, gap) for outage in found)]
-    found += [suspicion for suspicion in suspicions if not _is_accounted_for(suspicion, found)]
+    found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)]
     for name, gap in gaps:
         found += filter(None, [demand.silence(name, subjects[name], gap, faults_s)])
         pause()
@@ -145,7 +151,8 @@ def find_incidents(
 
 def is_witness(incident: Incident) -> bool:
     """Whether it is an outage that can bound others. A brief one of many names may be that of one alone."""
-    return incident.symptom in (FAILED, HUNG) and incident.at_least_s >= HANGS_S
+    is_vague = incident.is_partial and incident.is_suspicion
+    return incident.symptom in (FAILED, HUNG) and incident.at_least_s >= HANGS_S and not is_vague
 
 
 def answered_names(latency: LatencyStore) -> list[str]:
@@ -157,6 +164,12 @@ def answered_names(latency: LatencyStore) -> list[str]:
         if name not in evidence.intervals and name not in evidence.one_way and not name.startswith(_ATTACKS)
         if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]
     ]
+
+
+def working_names(latency: LatencyStore, until: int) -> list[str]:
+    """Return the names with responses, without those that only failed and did so before this second too."""
+    names = answered_names(latency) or request_names(latency)
+    return [name for name in names if latency.outcomes(name)[OK] or not any(latency.outcomes(name, None, until))]
 
 
 def subjects_of(latency: LatencyStore) -> dict[str, list[str]]:
@@ -202,6 +215,10 @@ def _outages(
     troubles = dict.fromkeys(failures_within(line, failing_unexpectedly(line)), True)
     if name not in latency.evidence.intervals:  # those are no response times
         troubles |= {hang: proof for hang, proof in hanging_unexpectedly(line, bound_s) if not demand.was_late(*hang)}
+        for held in held_together(line):
+            if not demand.was_late(*held):
+                yield Incident(name, HUNG, *held, *held, True, held[0], is_partial=True, is_suspicion=True)
+    troubles = dict.fromkeys(failures_within(line, failing_suspiciously(line)), False) | troubles
     least = 1 if name == ALL_NAMES or latency.operations() == [name] else 2
     if len(failures := line.failures) >= least and line.successes.firsts[0] < failures[0].first_s:
         period = failures[0].first_s, failures[-1].last_s
@@ -228,16 +245,6 @@ def _outages(
         if is_given_up and line.counts(first, int(line.end_s)).failed < MIN_FAILURES:
             found = replace(found, has_ended=True, end_s=outage.last_s)  # a timeout, and it was not requested again
         yield found
-
-
-def _stalled_streams(latency: LatencyStore, demand: Demand) -> Iterator[Incident]:
-    for name in latency.evidence.streams.by_name:
-        for begin_s, end_s, has_resumed, proof in find_stalls(latency.evidence.streams, name):
-            if not demand.was_late(int(begin_s), int(end_s)):
-                symptom = IDLE if proof is Proof.IDLE else STALLED
-                yield Incident(
-                    name, symptom, begin_s, end_s, begin_s, end_s, has_resumed, is_suspicion=proof is Proof.SUSPECT
-                )
 
 
 def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iterator[Incident]:
@@ -275,7 +282,7 @@ def _never_worked(name: str, line: Availability, demand: Demand) -> Iterator[Inc
         # The wait after the end of the load counts for the `recovery` threshold too.
         period = min(wait.begin_s for wait in waits), max(wait.begin_s + wait.waited_s for wait in waits)
         yield Incident(name, HUNG, *period, *period, has_ended=False, is_suspicion=True)
-    elif sum(failures.requests for failures in line.failures) >= LEAST_FAILURES and demand.reports_failures(name):
+    elif count_of(line.failures) >= LEAST_FAILURES and demand.reports_failures(name):
         period = line.failures[0].first_s, line.failures[-1].last_s
         yield Incident(name, FAILED, *period, *period, has_ended=False, is_suspicion=True)
 
@@ -293,10 +300,18 @@ def _given_up(name: str, line: Availability, demand: Demand) -> Iterator[Inciden
         yield Incident(name, FAILED, last, last + 1, last, last + 1, has_ended=False, is_suspicion=True)
 
 
-def _is_accounted_for(incident: Incident, found: Sequence[Incident]) -> bool:
-    # One that ended shows more than one that did not.
-    others = (other for other in found if other.has_ended >= incident.has_ended)
-    return any(incident.lies_within(other.begin_s, other.end_s, HANGS_S) for other in others)
+def _merge_into(found: list[Incident], incident: Incident) -> bool:
+    """Widen the upper bounds of an outage that nearly contains this incident, and return whether there is one."""
+    for place, other in enumerate(found):
+        # One that ended shows more than one that did not.
+        if other.has_ended >= incident.has_ended and incident.lies_within(other.begin_s, other.end_s, HANGS_S):
+            begin_s, end_s = min(other.begin_s, incident.first_s), max(other.end_s, incident.last_s)
+            if incident.has_ended and not any(
+                incident.lies_within(wider.begin_s, wider.end_s, 0) for wider in found[place:]
+            ):
+                found[place] = replace(other, begin_s=begin_s, end_s=end_s)
+            return True
+    return False
 
 
 def _accounts_for(outage: Incident, gap: Gap) -> bool:

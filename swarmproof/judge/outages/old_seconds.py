@@ -28,6 +28,10 @@ def bursts_of(latency: LatencyStore, name: str, history: UserHistory | None) -> 
         untimed = latency.untimed(name, at_s, at_s + 1) if has_untimed else 0
         middle_s, slower = at_s + BLUR_S, 0
         good_s = [middle_s + side * _NUDGE_S for side in (-1, 1) if at_s + side in good] or [middle_s - _NUDGE_S]
+        if history is None and ok and not (failed or unknown or untimed) and longest_us * NS_PER_US < WAIT_NS:
+            edges_s = good_s[0], good_s[:ok][-1]
+            yield Burst(Ending.SUCCEEDED, ok, *edges_s, *edges_s)  # most seconds; what follows costs ten times as much
+            continue
         # Histograms do not say which requests were the slow ones. They are taken to be in this order.
         for ending, count, ended_s in (
             (Ending.ABANDONED, abandoned, [latency.stopped_s(at_s, end_s)]),

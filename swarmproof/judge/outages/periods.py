@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.core.intervals import joined
-from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Failures, Wait
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Failures, Wait, count_of
 
 #: Begin and end, in seconds of the monotonic clock.
 Period = tuple[float, float]
@@ -19,6 +19,8 @@ SILENT: Final = "silent"
 STALLED: Final = "stalled"
 #: A stream got no data until the end, and nothing shows how often it should.
 IDLE: Final = "idle"
+#: A name failed after the deadline, as others had before the faults, and has too few requests to judge.
+TOO_RARE: Final = "too rare"
 
 #: Successes after intermittent failures show a recovery when they are less likely than this to be luck.
 LUCK: Final = 0.01
@@ -54,15 +56,15 @@ class Incident:
     is_suspicion: bool = False
     #: Whether it began before the name had worked for a second.
     is_cold_start: bool = False
-    #: For a silence: what the users were seen to do meanwhile, as a clause.
-    meanwhile: str = ""
-    #: For a silence: the request that the server answered as not done meanwhile, if any.
-    declined: str = ""
+    #: What was seen, as a clause, if it may be no outage. Such an incident convicts nobody and passes no limit.
+    doubt: str = ""
+    #: Whether the users were seen to try. False for a silence that may be the script's.
+    was_tried: bool = True
 
     @property
     def is_doubtful(self) -> bool:
-        """Whether it is a silence, which may be no outage."""
-        return self.symptom == SILENT
+        """Whether it may be no outage."""
+        return bool(self.doubt)
 
     @property
     def length_s(self) -> float:
@@ -76,7 +78,7 @@ class Incident:
 
     def lies_within(self, begin_s: float, end_s: float, spare_s: float = STALLED_S) -> bool:
         """Whether all its requests failed or waited in this period."""
-        return all(begin_s - spare_s <= at_s <= end_s + spare_s for at_s in (self.first_s, self.last_s))
+        return begin_s - spare_s <= min(self.first_s, self.last_s) and max(self.first_s, self.last_s) <= end_s + spare_s
 
 
 def failures_within(line: Availability, seconds: Iterable[tuple[int, int]]) -> list[Period]:
@@ -98,8 +100,8 @@ def outages_around(
         signs: _Signs = sorted([*line.failures_in(*reach), *line.waits_in(*reach)])
         parts = _split(line, signs, cuts_s) if signs else []
         for part in parts:
-            first_s, last_s, needed = part[0].first_s, _last_s(part), _needed(line, part, LUCK)
-            proof = max(needed, _needed(line, signs, LUCK)) if part is parts[-1] else 1
+            first_s, last_s, needed = part[0].first_s, _last_s(part), successes_needed(line, part, LUCK)
+            proof = max(needed, successes_needed(line, signs, LUCK)) if part is parts[-1] else 1
             has_ended = _resumed_s(line, first_s, last_s + blur_s * (proof > 1), proof) < line.end_s + LATE_S
             has_failed = any(isinstance(sign, Failures) and not sign.is_timeout for sign in part)
             end_s = max(line.end_s, last_s)
@@ -126,7 +128,7 @@ def _resumed_s(line: Availability, first_s: float, last_s: float, nth: int = 1) 
 
 def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_Signs]:
     """Divide failures and waits where the successes between them are too many to be luck."""
-    needed = _needed(line, signs, BY_CHANCE)
+    needed = successes_needed(line, signs, BY_CHANCE)
     parts, reached_s = [[signs[0]]], signs[0].last_s
     for sign in signs[1:]:
         pause_s = sign.first_s - reached_s - 2 * line.blur_s
@@ -136,11 +138,11 @@ def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_
         parts[-1].append(sign)
         reached_s = max(reached_s, sign.last_s)
     if line.usual.failed:  # its ordinary failures go on around an outage
-        return [part for part in parts if sum(sign.requests for sign in part) >= MIN_FAILURES] or parts
+        return [part for part in parts if count_of(part) >= MIN_FAILURES] or parts
     return parts
 
 
-def _needed(line: Availability, signs: _Signs, luck: float) -> int:
+def successes_needed(line: Availability, signs: Sequence[Failures | Wait], luck: float) -> int:
     """Return how many successes in a row are less likely than `luck` while this trouble lasts."""
     ok = line.successes.between(signs[0].first_s + line.in_flight_s, _last_s(signs) - GAP_S)
     share = ok / (ok + sum(sign.requests for sign in signs))
@@ -156,12 +158,16 @@ def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> li
 
     A name that nobody requested is not down. So if it failed only while other names did, its outage ended with theirs.
     """
-    ended = (other for other in (*outages, *others) if other.has_ended)
+    ended = (other for other in (*outages, *others) if other.has_ended and other.symptom != STALLED)
     witnesses = heapq.nlargest(_MAX_WITNESSES, ended, key=lambda other: (other.at_least_s, -other.length_s))
     found = []
     for outage in outages:
         shared = [other for other in witnesses if outage.lies_within(other.begin_s - GAP_S, other.end_s, 0)]
-        if not shared or (not outage.has_ended and all(other.is_partial for other in shared)):
+        if (
+            not shared
+            or outage.symptom == STALLED
+            or (not outage.has_ended and all(other.is_partial for other in shared))
+        ):
             found.append(outage)
             continue
         shared += [outage] * outage.has_ended

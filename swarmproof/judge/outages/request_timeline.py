@@ -10,11 +10,12 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Final, NamedTuple
+from typing import Final
 
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory, within
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
@@ -24,18 +25,6 @@ from swarmproof.records.measurements.latency_pages import outcomes_of
 STALL_FACTOR: Final = 3
 #: The length of a period that others are compared with: long enough for a 99th percentile, short enough to be near.
 BASELINE_S: Final = 5
-
-
-class Counts(NamedTuple):
-    """Numbers of requests. `failed` includes those with an unknown outcome."""
-
-    ok: int
-    failed: int
-
-    @property
-    def share(self) -> float:
-        """The share of failures, from 0 to 1."""
-        return self.failed / (self.ok + self.failed) if self.failed else 0.0
 
 
 @dataclass(slots=True)
@@ -83,7 +72,7 @@ class Timeline:
 
     @cached_property
     def seconds(self) -> dict[int, Second]:
-        """Every second in which a request ended or was cancelled."""
+        """Every second in which a request ended or was cancelled, in order."""
         seconds: dict[int, Second] = defaultdict(Second)
         requests = set(self.request_names)
         for name in self._names:
@@ -96,7 +85,7 @@ class Timeline:
                     second.ok += ok
                     second.failed += failed
                     second.unknown += unknown
-        return dict(seconds)
+        return dict(sorted(seconds.items()))
 
     def second(self, at_s: int) -> Second:
         """Return the requests that ended in this second; all counts are 0 if none did."""
@@ -119,7 +108,7 @@ class Timeline:
             ends = within(self.history.completed[0], at_ns - BASELINE_S * NS_PER_S, at_ns)
             return int(ends[0]) if len(ends) else at_ns, at_ns
         stop = at_ns // NS_PER_S
-        first = max(stop - BASELINE_S, min(self.seconds, default=stop) + 1)  # the load began within its first second
+        first = max(stop - BASELINE_S, next(iter(self.seconds), stop) + 1)  # the first second is incomplete
         return min(first, stop) * NS_PER_S, stop * NS_PER_S
 
     def ended(self, begin_ns: int, end_ns: int) -> Counts:

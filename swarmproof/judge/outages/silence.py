@@ -97,9 +97,8 @@ class Demand:
         end_s = self._end_s if gap.is_final else min(gap.before + 1, self._end_s)
         after = next(iter(self._seconds_with_users(gap)), gap.after + 2) - 2  # users are noticed up to a second late
         bounds = after, end_s, after + 1, gap.before
-        return Incident(
-            name, SILENT, *bounds, not gap.is_final, meanwhile=meanwhile, declined=self._declined(name, gap)
-        )
+        doubt = f"fell silent while {meanwhile}" if meanwhile else self._describe(name, gap)
+        return Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
 
     def was_late(self, first_s: float, last_s: float) -> bool:
         """Whether the load generator itself stood still for much of this period."""
@@ -180,14 +179,15 @@ class Demand:
         is_alone = theirs >= max(latency.outcomes(None, gap.after + 1, gap.before)[0], 1)
         return is_alone and pause < max(length / 2, RELAPSE_S)
 
-    def _declined(self, name: str, gap: Gap) -> str:
-        """Return the request of the same type that the server answered as not done in most of the gap, or ""."""
+    def _describe(self, name: str, gap: Gap) -> str:
+        """Name the request of the same type that the server answered as not done in most of the gap, if any."""
         seconds = range(gap.after + 1, gap.before)
         for other in self._latency.operations():
             is_related = other.endswith(f" {NOT_DONE_SUFFIX}") and other.partition(" ")[0] == name.partition(" ")[0]
             if is_related and 2 * sum(at_s in seconds for at_s in self._latency.seconds(other)) > len(seconds):
-                return other.removesuffix(f" {NOT_DONE_SUFFIX}")
-        return ""
+                refused = other.removesuffix(f" {NOT_DONE_SUFFIX}")
+                return "was only refused (not done)" if refused == name else f"stopped while {refused} was refused"
+        return "fell silent (it was not sent, or its client reports no failures)"
 
     def _seconds_with_users(self, gap: Gap) -> list[int]:
         return [at_s for at_s in range(gap.after + 2, gap.before) if self._running.get(at_s, 1) > 0]

@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.detection import RELAPSE_S
-from swarmproof.judge.outages.periods import Period
+from swarmproof.judge.outages.periods import IDLE, STALLED, Incident, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import HANG_FACTOR
 from swarmproof.records.measurements.stream_waits import ANSWERED, HEARTBEAT, STOPPED, StreamWaits, WaitKey, Waits
@@ -99,6 +99,15 @@ def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = (
     of_data = _joined(_stalls(table, disturbed, for_events=False))
     of_events = _joined(_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed, for_events=True))
     return _joined([*of_data, *(one for one in of_events if not any(_explains(known, one) for known in of_data))])
+
+
+def stalls_of(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> Iterator[Incident]:
+    """Yield the results of `find_stalls` as incidents."""
+    for begin_s, end_s, has_ended, proof in find_stalls(streams, name, disturbed):
+        symptom = IDLE if proof is Proof.IDLE else STALLED
+        yield Incident(
+            name, symptom, begin_s, end_s, begin_s, end_s, has_ended, begin_s, is_suspicion=proof is Proof.SUSPECT
+        )
 
 
 def _event_waits(recorded: Mapping[WaitKey, Waits], for_data: Mapping[WaitKey, Waits]) -> Mapping[WaitKey, Waits]:

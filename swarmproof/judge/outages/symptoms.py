@@ -4,21 +4,21 @@ Every second of every name is a chance for a false alarm, so the limits are stri
 """
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait
+from swarmproof.judge.outages.availability import HANGS_S, STALLED_S, Availability, Wait, count_of
+from swarmproof.judge.outages.baseline import MIN_G, Counts, g_statistic, tolerated_share
 from swarmproof.judge.outages.periods import BY_CHANCE, LUCK, MIN_FAILURES, Period
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Counts
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.histogram import Histogram, merge
 
-#: A G statistic of 20 comes about by chance once in 100,000 times.
-MIN_G: Final = 20.0
-#: The share of the successes that must be lost, after a fault and without one. Less is for the `fail_ratio` threshold.
-MIN_SHARE: Final = 0.02
-_MIN_UNPLANNED_SHARE: Final = 0.25
+#: Without a fault, this share of the successes must be lost.
+MIN_UNPLANNED_SHARE: Final = 0.25
 #: Without a fault, a request hangs after this many times the earlier p99.
 HANG_FACTOR: Final = 10
 #: Fewer other requests do not show how long a request usually takes.
@@ -27,12 +27,6 @@ _LEAST_SAMPLES: Final = 3
 _ENOUGH_SAMPLES: Final = 20
 #: Requests are compared with those of so many seconds on each side.
 _AROUND_S: Final = 300
-
-
-def tolerated_share(usual: Counts) -> float:
-    """Return the share of failures that is no outage after a fault."""
-    expected = (usual.failed + 1) / (sum(usual) + 2)  # few requests say little about how rare failures are
-    return min(2 * expected + MIN_SHARE, (1 + expected) / 2)
 
 
 def failing_after_fault(line: Availability, first: int, stop: int) -> Iterator[tuple[int, int]]:
@@ -68,13 +62,29 @@ def failing_unexpectedly(line: Availability) -> Iterator[tuple[int, int]]:
         yield first - edge, stop + edge
 
 
+def failing_suspiciously(line: Availability) -> Iterator[tuple[int, int]]:
+    """Yield the ranges of seconds that have all failures of the run, or far more than its other seconds."""
+    seconds = line.active(line.good[0] + 1, int(line.end_s) + 1) if line.failures else []
+    total = line.counts(0, int(line.end_s) + 1)
+    limit, place = total.share + (1 - total.share) * MIN_UNPLANNED_SHARE, 0
+    while place < len(seconds):
+        if (stop := _end_of_excess(line, seconds, place, limit)) > place:
+            edge = 0 if line.usual.failed else 1
+            stretch = seconds[place] - edge, seconds[stop - 1] + 1 + edge
+            found = line.counts(*stretch)
+            rest = Counts(total.ok - found.ok, total.failed - found.failed)
+            if found.failed >= MIN_FAILURES and (not rest.failed or g_statistic(rest, found) > MIN_G):
+                yield stretch
+        place = max(stop, place + 1)
+
+
 def _failing(
     line: Availability, seconds: Sequence[int], calm: Counts, *, is_expected: bool
 ) -> Iterator[tuple[int, int]]:
     """Compare each stretch of `seconds` with the `calm` counts and the ordinary seconds before it."""
-    place = 0
+    place, tolerated = 0, tolerated_share(line.usual)
     while place < len(seconds):
-        limit = tolerated_share(line.usual) if is_expected else calm.share + (1 - calm.share) * _MIN_UNPLANNED_SHARE
+        limit = tolerated if is_expected else calm.share + (1 - calm.share) * MIN_UNPLANNED_SHARE
         stop = _end_of_excess(line, seconds, place, limit)
         if stop > place and _is_unusual(line, seconds[place:stop], calm, is_expected=is_expected):
             yield seconds[place], seconds[stop - 1] + 1
@@ -89,6 +99,8 @@ def _failing(
 
 def _end_of_excess(line: Availability, seconds: Sequence[int], begin: int, limit: float) -> int:
     """Return the index at which the failures beyond the share `limit`, summed from `begin`, reach their maximum."""
+    if not line.at(seconds[begin]).failed:
+        return begin
     total, most, stop = 0.0, 0.0, begin
     for place in range(begin, len(seconds)):
         ok, failed = line.at(seconds[place])
@@ -106,7 +118,7 @@ def _is_unusual(line: Availability, seconds: Sequence[int], calm: Counts, *, is_
     if found.failed < MIN_FAILURES or found.share <= calm.share:
         return False
     both = Counts(found.ok + calm.ok, found.failed + calm.failed)
-    if 2 * (_log_likelihood(found) + _log_likelihood(calm) - _log_likelihood(both)) > MIN_G:
+    if g_statistic(calm, found) > MIN_G:
         return True
     # Less is enough if the name never succeeded again.
     if (in_a_row := line.counts(line.good[-1] + 1, seconds[-1] + 1).failed) < MIN_FAILURES:
@@ -118,10 +130,6 @@ def _is_unusual(line: Availability, seconds: Sequence[int], calm: Counts, *, is_
     return chance < (LUCK if line.failures[0].first_s >= line.good[-1] else BY_CHANCE)
 
 
-def _log_likelihood(counts: Counts) -> float:
-    return sum(count * math.log(count / sum(counts)) for count in counts if count)
-
-
 def is_hang(line: Availability, wait: Wait) -> bool:
     """Whether nothing succeeded for a second of this wait."""
     return wait.last_s - wait.first_s >= HANGS_S + line.blur_s
@@ -129,14 +137,14 @@ def is_hang(line: Availability, wait: Wait) -> bool:
 
 def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tuple[Period, bool]]:
     """Yield the unusually long hangs, and whether enough other requests prove that. One of `patience_s` needs few."""
-    is_waiting = any(wait.ending == Ending.ABANDONED for wait in line.waits)
+    # Timeouts that no success follows are a hang only if the name was left waiting when the load ended.
+    final = line.failures_in(line.successes.before(math.inf) - HANGS_S, math.inf)
+    is_waiting = any(wait.ending == Ending.ABANDONED or wait.last_s >= line.end_s + HANGS_S for wait in line.waits)
+    is_waiting |= count_of(final) > 1 and any(wait.last_s >= line.end_s for wait in line.waits)
     hangs: dict[float, Wait] = {}  # the longest before each success
     for wait in sorted(line.waits, key=lambda wait: wait.took_s):
         resumed_s = line.successes.after(wait.last_s)
-        # A name's last request may time out like any other: that is one failure.
-        is_single = wait.requests == len(line.failures_in(wait.first_s - HANGS_S, math.inf)) == 1
-        is_last = resumed_s == math.inf and wait.last_s < line.end_s + HANGS_S * is_single and not is_waiting
-        if is_hang(line, wait) and (wait.took_s >= patience_s or not is_last):
+        if is_hang(line, wait) and (resumed_s < math.inf or is_waiting or wait.took_s >= patience_s):
             hangs[resumed_s] = wait
     is_last_proven: bool | None = None
     for resumed_s, wait in sorted(hangs.items()):
@@ -157,6 +165,22 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
                 continue  # one slow request, while other names worked
         is_last_proven = is_proven
         yield (wait.first_s, wait.last_s), is_proven
+
+
+def held_together(line: Availability) -> Iterator[Period]:
+    """Yield the waits of several slow requests that were answered at one moment, as when a replica has hung."""
+    if line.blur_s:
+        return  # whole seconds do not show that
+    slow = [wait for wait in line.waits if wait.ending == Ending.SUCCEEDED and wait.took_s >= HANGS_S]
+    slow.sort(key=lambda wait: wait.ended_s)
+    ends_s = [wait.ended_s for wait in slow]
+    for first_s, last_s in joined((end_s, end_s + STALLED_S) for end_s in ends_s):
+        held = slow[bisect_left(ends_s, first_s) : bisect_left(ends_s, last_s)]
+        if last_s - first_s < HANGS_S and last_s < line.end_s and count_of(held) >= MIN_FAILURES:
+            first = min(held, key=lambda wait: wait.sent_s)
+            earlier = line.histogram(int(first.sent_s) - _AROUND_S, int(first.sent_s))
+            if _is_long(first, earlier, HANGS_S, has_resumed=True):
+                yield first.sent_s, held[-1].ended_s
 
 
 def _is_long(wait: Wait, others: Histogram, patience_s: float, *, has_resumed: bool) -> bool:

@@ -287,8 +287,8 @@ class LatencyStore:
 
     def bursts(self, operation: str) -> Iterator[Burst]:
         """Yield the bursts of all processes, second by second."""
-        for _, rows in self._pages.by_second([operation], None, None):
-            yield from from_bytes(b"".join(stored for row in rows for stored in row[3:]))
+        seconds = self._pages.by_second([operation], None, None)
+        return from_bytes(b"".join([stored for _, rows in seconds for row in rows for stored in row[3:]]))
 
     def stopped_s(self, second: int, end_s: float) -> float:
         """Return by when the users that were stopped in this second had stopped.

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from tests.ground_truth.shapes.cases import Case, Pace, Schedule
+from tests.ground_truth.shapes.cases import Case, Schedule
 from tests.ground_truth.shapes.server import Trouble
 
 #: At 50 requests a second, an outage is right to this.
@@ -94,12 +94,12 @@ def limits_s(schedule: Schedule) -> tuple[float, ...]:
     return tuple(round(schedule.for_s + margin_s, 1) for margin_s in (-0.5, 0.5, schedule.deadline_s))
 
 
-def mismatches(case: Case, log: Log, answer: Answer, slack_s: float = 0) -> list[str]:
+def mismatches(case: Case, schedule: Schedule, log: Log, answer: Answer, slack_s: float = 0) -> list[str]:
     """Return the rules that the answer breaks. `slack_s`: how inexact the log's times are."""
     if case.trouble is Trouble.HEALTHY:
         rules = _healthy(case, answer)
     elif log.end_s == math.inf:
-        rules = _lasting(case, answer)
+        rules = _lasting(case, schedule, log, answer)
     else:
         rules = _passing(case, log, answer, PRECISION_S + slack_s)
     return [rule for rule, holds in rules if not holds]
@@ -152,20 +152,14 @@ def _passing(case: Case, log: Log, answer: Answer, precision_s: float) -> Iterat
         )
 
 
-def _lasting(case: Case, answer: Answer) -> Iterator[tuple[str, bool]]:
+def _lasting(case: Case, schedule: Schedule, log: Log, answer: Answer) -> Iterator[tuple[str, bool]]:
+    if case.trouble is Trouble.ENDPOINT_STAYS_BROKEN:
+        met_s = [request.sent_s for request in log.harmed] or [math.inf]
+        deadline_s = (log.begin_s + schedule.for_s if case.is_planned else min(met_s)) + schedule.deadline_s
+        if max(met_s) <= deadline_s:
+            return  # nobody asked for it after the deadline, so a server that recovered in time has the same log
     is_never_healed = case.is_planned and case.trouble is Trouble.STAYS_DEAD  # so it has no deadline
     if case.pace.is_dense and not is_never_healed:
         yield "a server that stays broken is invalid", answer.verdict == INVALID
     yield "a server that stays broken is not valid", answer.verdict != VALID
     yield "a server that stays broken passes no limit", not any(answer.limits.values())
-
-
-def known_gaps(case: Case) -> set[str]:
-    """Return the rules that the product can break in this case. Tests report those as expected failures."""
-    if case.pace is Pace.VERY_SPARSE and case.trouble in (Trouble.HALF_FAIL_FOR_GOOD, Trouble.ENDPOINT_STAYS_BROKEN):
-        # A few failures among a few successes do not rule out VALID.
-        return {"a server that stays broken is not valid", "a server that stays broken passes no limit"}
-    if not case.is_planned and case.trouble in (Trouble.HALF_FAIL, Trouble.REPLICA_HANGS):
-        # Without a fault, the time in which other requests still succeeded can be left out.
-        return {"the outage is precise", "no limit below the harm passes"}
-    return set()

@@ -105,4 +105,4 @@ class LiveRun(Harness):
             if log.begin_s - 1 < after <= log.begin_s or log.end_s <= before < log.end_s + 1
         )
         print(self._case, self._client, f"truth {log.end_s - log.begin_s:.2f} s, blur {blur_s:.2f} s:", *answer)
-        return mismatches(self._case, log, answer, 2 * blur_s)
+        return mismatches(self._case, self._schedule, log, answer, 2 * blur_s)

@@ -22,7 +22,7 @@ from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK, Lat
 from swarmproof.records.run.faults import FaultRecord
 from tests.ground_truth.shapes import cases
 from tests.ground_truth.shapes.cases import Case, Schedule, Shape
-from tests.ground_truth.shapes.expected import Answer, Log, Request, known_gaps, limits_s, mismatches
+from tests.ground_truth.shapes.expected import Answer, Log, Request, limits_s, mismatches
 from tests.ground_truth.shapes.server import SERVICE_S, Treatment, Trouble, treatment
 
 REFUSAL_S = 0.01
@@ -44,7 +44,7 @@ class Simulation:
         self.answer = Answer.of(self.verdict, self.schedule)
 
     def mismatches(self) -> list[str]:
-        return mismatches(self._case, self.log, self.answer)
+        return mismatches(self._case, self.schedule, self.log, self.answer)
 
     def _paths(self) -> Iterator[str]:
         shape = self._case.shape
@@ -117,8 +117,8 @@ def main(seeds: int, words: list[str]) -> None:
         if all(word in str(case) for word in words):
             run = Simulation(case)
             log, broken = run.log, run.mismatches()
-            counts.update(["cases", *(f"known gap: {rule}" if rule in known_gaps(case) else rule for rule in broken)])
-            if set(broken) - known_gaps(case):
+            counts.update(["cases", *broken])
+            if broken:
                 print(case, broken, f"truth {log.end_s - log.begin_s:.1f} s, {len(log.harmed)} harmed:", *run.answer)
     for what, count in sorted(counts.items()):
         print(f"{count:6} {what}")

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from tests.ground_truth.shapes.cases import Case, Pace, Shape
-from tests.ground_truth.shapes.expected import known_gaps
 from tests.ground_truth.shapes.live import LiveRun
 from tests.ground_truth.shapes.server import Trouble
 
@@ -32,10 +31,7 @@ def compare(cases: list[Case], folder: Path, first_client: int = 0) -> None:
 
     with ThreadPoolExecutor(len(cases)) as pool:
         found = pool.map(mismatches, cases, islice(cycle(CLIENTS), first_client, None))
-        broken = [(case, rule) for case, rules in zip(cases, found, strict=True) for rule in rules]
-    assert [f"{case}: {rule}" for case, rule in broken if rule not in known_gaps(case)] == []
-    if broken:
-        pytest.xfail(f"known gap: {broken[0][1]}")
+        assert [f"{case}: {rule}" for case, rules in zip(cases, found, strict=True) for rule in rules] == []
 
 
 @pytest.mark.further

@@ -3,7 +3,6 @@
 import pytest
 
 from tests.ground_truth.shapes.cases import Case, Pace, Shape, cross
-from tests.ground_truth.shapes.expected import known_gaps
 from tests.ground_truth.shapes.server import Trouble
 from tests.ground_truth.shapes.simulation import Simulation
 
@@ -22,7 +21,4 @@ SAMPLE = {
 )
 def test_the_answer_agrees_with_the_servers_log(case: Case) -> None:
     run = Simulation(case)
-    broken = run.mismatches()
-    assert set(broken) <= known_gaps(case), (run.schedule, run.answer)
-    if broken:
-        pytest.xfail(f"known gap: {broken[0]}")
+    assert run.mismatches() == [], (run.schedule, run.answer)

@@ -7,7 +7,7 @@ psycopg, which reports no requests to Locust.
 """
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pkgutil import resolve_name
 from typing import Any
@@ -23,6 +23,8 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.judge.outages.impact import Impact, Outage, State
+from swarmproof.judge.outages.incidents import working_names
+from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import length_text
 from swarmproof.judge.run_events import Activity, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
@@ -30,7 +32,6 @@ from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
-from swarmproof.records.run.observations import Observation
 from swarmproof.records.workloads import installed
 
 NAME = "liveness"
@@ -67,77 +68,76 @@ def check(case: Case) -> Check:
 
 def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     """Check that every request name, and the users' writes, recovered from each fault."""
-    accounting = Accounting(case)
-    bound_s = case.recovery_bound_s
+    accounting, latency, last = Accounting(case), case.latency or LatencyStore(), impacts[-1]
+    end_s = latency.span().end_s
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
             by_name[name].append(outage)
-    observations = list(outages_module.of_impacts(impacts, bound_s))
-    decisive = {
-        one.subject for one in observations if one.kind in outages_module.DECISIVE and not accounting.explanation(one)
-    }
-    names: dict[State, list[str]] = {state: [] for state in State}
-    tolerated: list[str] = []
-    for name, outages in by_name.items():
-        state = _state_of(outages)
-        (tolerated if state in (State.FAILS, State.OPEN) and name not in decisive else names[state]).append(name)
+    worst = {name: _worst(outages) for name, outages in by_name.items()}
+    since_s = int(last.healed_s) if last.healed_s < end_s else last.first
+    working = [name for name, outage in worst.items() if outage.state is State.WORKS]
+    untimed = [name for name in working if latency.untimed(name, since_s) and not latency.responses(name, since_s)]
+    working = [name for name in working if name not in untimed and _shows_recovery(latency, name, since_s)]
+
+    observations = list(outages_module.of_impacts(impacts, end_s))
+    unrecovered = [found for found in observations if found.kind in outages_module.DECISIVE]
+    if decisive := {found.subject: worst[found.subject] for found in unrecovered if not accounting.explanation(found)}:
+        verdict, reason = _verdict_on_names(decisive, last, end_s)
+    elif unrecovered:
+        names = sorted({found.subject for found in unrecovered})
+        verdict, reason = VALID, f"{_listed(names)} did not recover, which is tolerated"
+    elif working:
+        when = (
+            "again after the faults"
+            if last.healed_s < end_s
+            else "when the load ended, before the last fault was healed"
+        )
+        verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
+    else:
+        verdict, reason = UNKNOWN, "no previously successful request got a response after the last fault"
+        observations += [outages_module.of_others("", UNKNOWN, reason)] if by_name else []
+
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
-    latency = case.latency or LatencyStore()
-    end_s = latency.span().end_s
-    since_s = int(impacts[-1].healed_s) if impacts[-1].healed_s < end_s else impacts[-1].first
-    untimed = [
-        name for name in names[State.WORKS] if latency.untimed(name, since_s) and not latency.responses(name, since_s)
-    ]
-    names[State.WORKS] = [
-        name for name in names[State.WORKS] if name not in untimed and _shows_recovery(latency, name, since_s)
-    ]
-    verdict, reason = _verdict_on_names(names, impacts[-1], bound_s, end_s - impacts[-1].healed_s)
-    causes = {
-        name: outage.script_cause for name in names[State.OPEN] for outage in by_name[name] if outage.script_cause
-    }
-    if causes and verdict == UNKNOWN:
-        omissions = "; ".join(dict.fromkeys(cause.omission.value for cause in causes.values()))
-        reason = f"{_listed(list(causes))} did not recover in time, but {omissions}"
-    if tolerated and not decisive:
-        verdict, reason = VALID, f"{_listed(tolerated)} did not recover, which is tolerated"
-    elif by_name and verdict == UNKNOWN and not decisive:
-        observations.append(outages_module.of_others("", UNKNOWN, reason))
     brief = longest_outage(impacts, requests) if requests else reason
-    evidence: dict[str, Any] = {"bound_s": bound_s, "requests": requests}
-    examined = sum(latency.outcomes(None, impacts[0].first)[:3])
-    if writes := check_writes(case, bound_s):
+    evidence: dict[str, Any] = {"bound_s": last.bound_s, "requests": requests}
+    if writes := check_writes(case, last.bound_s):
         evidence |= writes.evidence
-        examined = examined or writes.evidence["writes_tried_after"]
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
         if is_worse:
             observations.append(outages_module.of_others("writes", writes.verdict, writes.reason))
             is_worse = not accounting.explanation(observations[-1])
         if is_worse or (writes.verdict == VALID and not by_name):
             verdict, reason = writes.verdict, writes.reason
-        if verdict != VALID and not (names[State.FAILS] or names[State.OPEN]):
+        if verdict != VALID and not decisive:
             brief = reason
-    of_ledgers = _unrecovered_writes(case, impacts) if verdict == VALID else []
-    observations += of_ledgers
-    if ledgers := [one.subject for one in of_ledgers if not accounting.explanation(one)]:
-        verdict, evidence["unrecovered_ledgers"] = UNKNOWN, ledgers
-        reason = brief = f"writes to {_listed(ledgers)} had not recovered when the load ended"
-    not_checked = []
-    if untimed:
-        not_checked.append(f"recovery of {_listed(untimed)}: no success after the fault has a response time")
-    for is_push, why in ((False, "not requested again"), (True, "none arrived")):
-        if untried := [
-            name for name in names[State.UNTRIED] if (latency.evidence.role_of(name) is Role.PUSH) == is_push
-        ]:
-            not_checked.append(f"recovery of {_listed(untried)}: {why} after the fault")
-    if by_name and impacts[-1].healed_s >= end_s:
-        not_checked.append("requests after the last heal: the load ended first")
-    elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < impacts[-1].healed_s:
-        not_checked.append("ledger writes after the last heal: none was acknowledged")
+    for ledger in unrecovered_ledgers(case, impacts) if verdict == VALID else ():
+        text = f"writes to {ledger} had not recovered when the load ended"
+        observations.append(outages_module.of_others(ledger, UNKNOWN, text, has_resumed=True))
+        if not accounting.explanation(observations[-1]):
+            verdict, reason, brief = UNKNOWN, text, text
+            evidence.setdefault("unrecovered_ledgers", []).append(ledger)
+
     from_s = round(case.seconds(impacts[0].fault.requested_ns), 3)
+    examined = sum(latency.outcomes(None, impacts[0].first)[:3]) or evidence.get("writes_tried_after", 0)
     period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
-    result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, not_checked=tuple(not_checked))
-    return replace(result, observations=tuple(observations))
+    result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, observations=tuple(observations))
+    return replace(result, not_checked=tuple(_not_checked(case, latency, worst, untimed)))
+
+
+def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], untimed: list[str]) -> Iterator[str]:
+    healed_s = case.impacts[-1].healed_s
+    if untimed:
+        yield f"recovery of {_listed(untimed)}: no success after the fault has a response time"
+    rare = [name for name, outage in outages.items() if outage.state is State.UNTRIED]
+    rare += [incident.name for incident in case.incidents if incident.symptom == TOO_RARE]
+    new = (name for name in working_names(latency, case.impacts[0].first) if name not in outages)
+    if rare := sorted({*rare, *(name for name in new if not latency.outcomes(name)[OK])}):
+        yield f"recovery of {_listed(rare)}: too rare after the fault, or not requested again"
+    if outages and healed_s >= latency.span().end_s:
+        yield "requests after the last heal: the load ended first"
+    elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < healed_s:
+        yield "ledger writes after the last heal: none was acknowledged"
 
 
 def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
@@ -148,24 +148,14 @@ def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
     return not errors or errors < latency.outcomes(name)[OK]
 
 
-def _unrecovered_writes(case: Case, impacts: Sequence[Impact]) -> list[Observation]:
-    return [
-        outages_module.of_others(
-            name, UNKNOWN, f"writes to {name} had not recovered when the load ended", has_resumed=True
-        )
-        for name in unrecovered_ledgers(case, impacts)
-    ]
-
-
 def recorded_types(case: Case) -> set[str]:
     """Return the request types whose operations are recorded one by one."""
     return {*case.events.workloads, *([] if case.history.final.all() else [WITH_HISTORY])}
 
 
-def _state_of(outages: Sequence[Outage]) -> State:
-    """Return the worst state of a request name over all faults, or else its last."""
-    states = [outage.state for outage in outages]
-    return next((state for state in (State.FAILS, State.OPEN) if state in states), states[-1])
+def _worst(outages: Sequence[Outage]) -> Outage:
+    """Return the outage with the worst state, or else the last."""
+    return max(reversed(outages), key=lambda outage: (outage.state is State.FAILS, outage.state is State.OPEN))
 
 
 def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
@@ -175,33 +165,19 @@ def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
         "outage_s": round(max(outage.longest_s for outage in outages), 3),
         "outage_at_least_s": round(max(outage.at_least_s for outage in outages), 3),
         "failed": sum(outage.failed for outage in outages),
-        "recovered": {State.WORKS: True, State.FAILS: False}.get(_state_of(outages)),
+        "recovered": {State.WORKS: True, State.FAILS: False}.get(_worst(outages).state),
         **({"script_omitted": causes[0]} if causes else {}),
     }
 
 
-def _verdict_on_names(names: dict[State, list[str]], last: Impact, bound_s: float, watched_s: float) -> tuple[str, str]:
-    """Return the verdict on the request names and its reason. The load ran for `watched_s` after the `last` heal."""
-    ceased = {name: outage.reason for name, outage in last.outages.items() if outage.has_ceased}
-    probe_s = last.fault.figures.get("probe_ack_s")
-    probe = "" if probe_s is None else f", though the supervisor's probe write succeeded after {probe_s:.1f} s"
-    if failing := names[State.FAILS]:
-        how = f"still failing or unanswered {bound_s:g} s after the heal"
-        return INVALID, f"{_listed(failing)} did not recover: {how}{probe}"
-    if undecided := names[State.OPEN]:
-        if watched_s >= bound_s and all(name in ceased for name in undecided):
-            how = f"while {ceased[undecided[0]]}" if ceased[undecided[0]] else "with the fault"
-            return UNKNOWN, f"{_listed(undecided)} fell silent {how}, and no later request shows a recovery{probe}"
-        if watched_s >= bound_s:
-            late = f"the load ended {watched_s - bound_s:.1f} s after the deadline of {bound_s:g} s"
-            return UNKNOWN, f"too few requests show whether {_listed(undecided)} recovered: {late}; run it for longer"
-        when = f"{watched_s:.1f} s after the last heal (the deadline is {bound_s:g} s)"
-        when = when if watched_s > 0 else "before the fault was healed"
-        return UNKNOWN, f"{_listed(undecided)} had not recovered when the load ended, {when}{probe}"
-    if not names[State.WORKS]:
-        return UNKNOWN, "no previously successful request got a response after the last fault"
-    when = "again after the faults" if watched_s > 0 else "when the load ended, before the last fault was healed"
-    return VALID, f"{plural(len(names[State.WORKS]), 'request name')} worked {when}"
+def _verdict_on_names(outages: dict[str, Outage], last: Impact, end_s: float) -> tuple[str, str]:
+    """Return the verdict on the names that did not recover, and the reason of the worst."""
+    worst = max(outages.values(), key=lambda outage: (outage.state is State.FAILS, bool(outage.script_cause)))
+    why = outages_module.why_unrecovered(worst, last, end_s)
+    names = [name for name, outage in outages.items() if outages_module.why_unrecovered(outage, last, end_s) == why]
+    if (probe_s := last.fault.figures.get("probe_ack_s")) is not None:
+        why += f" (the supervisor's probe write succeeded after {probe_s:.1f} s)"
+    return INVALID if worst.state is State.FAILS else UNKNOWN, f"{_listed(names)} {why}"
 
 
 def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
@@ -257,11 +233,7 @@ def check_writes(case: Case, bound_s: float) -> Check | None:
         reason = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
         return Check(NAME, UNKNOWN, reason, evidence)
     reason = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
-    if (
-        case.latency
-        and case.workloads == [LEDGER]
-        and (cause := case.impacts[-1].script_cause(case.latency, "", bound_s))
-    ):
+    if case.latency and case.workloads == [LEDGER] and (cause := case.impacts[-1].script_cause(case.latency, "")):
         return Check(NAME, UNKNOWN, f"{reason}, but {cause.omission.value}", evidence)
     return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
 

@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import (
+    FAILED_REQUESTS,
     LASTING_OUTAGE,
     NO_RECOVERY,
     OPEN_OUTAGE,
@@ -16,8 +18,8 @@ from swarmproof.judge.observations.rules import (
     UNPROVEN_RECOVERY,
 )
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.impact import IN_TURN, Impact, State, beside_faults
-from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, STALLED, Incident
+from swarmproof.judge.outages.impact import IN_TURN, Impact, Outage, State, beside_faults
+from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
 from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.verdict import INVALID, plural
@@ -41,27 +43,36 @@ DECISIVE: Final = frozenset(_UNRECOVERED.values())
 _VERBS: Final = {FAILED: "failed", HUNG: "hung", STALLED: "stalled"}
 
 
-def of_impacts(impacts: Sequence[Impact], bound_s: float) -> Iterator[Observation]:
+def of_impacts(impacts: Sequence[Impact], load_end_s: float) -> Iterator[Observation]:
     """Yield the outage of each request name after each fault."""
     for impact in impacts:
         for name, outage in impact.outages.items():
             begin_s = outage.periods[0][0] if outage.periods else impact.begin_s
             end_s = max(outage.end_s, begin_s)
             if outage.state in (State.FAILS, State.OPEN):
-                is_late = outage.state is State.FAILS
-                text = "did not recover by the deadline" if is_late else "had not recovered when the load ended"
-                if outage.has_ceased:
-                    text = "fell silent, and no later request shows a recovery"
-                if outage.script_cause:
-                    text = f"did not recover in time, but {outage.script_cause.omission.value}"
-                kind = _UNRECOVERED[is_late, outage.has_resumed]
-                yield Observation(kind, name, f"{name} {text}", _ns(begin_s), _ns(end_s))
+                kind = _UNRECOVERED[outage.state is State.FAILS, outage.has_resumed]
+                text = f"{name} {why_unrecovered(outage, impacts[-1], load_end_s)}"
+                yield Observation(kind, name, text, _ns(begin_s), _ns(end_s))
             elif outage.periods:
                 # It recovered in time, although the next success may have come after the deadline.
-                end_s = min(end_s, impact.healed_s + bound_s - 1e-3)
+                end_s = min(end_s, impact.deadline_s - 1e-3)
                 begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
-                count = max(len(outage.downtime), 1)
-                yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s), count)
+                yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s), len(outage.periods))
+
+
+def why_unrecovered(outage: Outage, last: Impact, load_end_s: float) -> str:
+    """Return a clause about a name that did not recover, or is not known to have."""
+    if outage.script_cause:
+        return f"did not recover in time, but {outage.script_cause.omission.value}"
+    if outage.state is State.FAILS:
+        return f"did not recover: still failing or unanswered {last.bound_s:g} s after the heal"
+    if load_end_s >= last.deadline_s:
+        return (
+            f"{outage.reason or 'failed or hung'}, and too few later requests show a recovery; run the load for longer"
+        )
+    when = f"{load_end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
+    when = when if load_end_s > last.healed_s else "before the fault was healed"
+    return f"had not recovered when the load ended, {when}"
 
 
 def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = False) -> Observation:
@@ -74,12 +85,12 @@ def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observ
     bound_s = case.recovery_bound_s
     load_end_s = case.latency.span().end_s if case.latency else math.inf
     for one in incidents:
-        if one.meanwhile:
-            kind, text = SILENCE if one.has_ended else OPEN_OUTAGE, f"{one.name} fell silent while {one.meanwhile}"
-        elif one.is_doubtful and one.declined:
-            kind, text = SILENCE, f"{one.name} {_without_success(one)}"
-        elif one.is_doubtful:
-            kind, text = SILENCE, f"{one.name} fell silent: either it was not sent, or its client reports no failures"
+        if one.is_doubtful:
+            kind, text = OPEN_OUTAGE if one.was_tried and not one.has_ended else SILENCE, f"{one.name} {one.doubt}"
+            if one.symptom == FAILED:
+                if Accounting(case).explanation(Observation(FAILED_REQUESTS, one.name, text)):
+                    continue
+                text += f"; if that is expected, add --tolerate 'failures{{{one.name}}}'"
         elif one.symptom == IDLE:
             kind = OPEN_OUTAGE
             text = f"a stream of {one.name} was stalled or idle for the last {one.length_s:.0f} s of the load"
@@ -88,7 +99,7 @@ def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observ
             kind, text = OUTAGE, f"{one.name} had an outage: it {_VERBS[one.symptom]}"
         else:
             # A later fault has a deadline of its own, so its time does not count.
-            pending = (impact.begin_s for impact in case.impacts if impact.healed_s + bound_s > one.end_s)
+            pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > one.end_s)
             is_late = min([one.last_s, load_end_s, *pending]) - min(one.first_s, one.series_s) >= bound_s
             kind = LASTING_OUTAGE if is_late else OPEN_OUTAGE
             ending = f"did not recover within {bound_s:g} s" if is_late else "had not recovered when the load ended"
@@ -141,7 +152,7 @@ def summary(incidents: Sequence[Incident]) -> str:
     """Describe the worst unplanned outage in a few words."""
     worst = max(incidents, key=_severity)
     if worst.is_doubtful:
-        return f"{worst.name} {_without_success(worst)} for up to {worst.length_s:.0f} s"
+        return f"{worst.name} {worst.doubt}, for up to {worst.length_s:.0f} s"
     if worst.symptom == IDLE:
         return f"a stream of {worst.name} was stalled or idle for the last {worst.length_s:.0f} s"
     if not worst.has_ended:
@@ -201,20 +212,19 @@ def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
     """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield Doubt(period_s, describe_unconfirmed(period_s))
-    for one in beside_faults(case.incidents, case.impacts, case.facts):
-        if one.is_suspicion and one.symptom == FAILED and not one.has_ended:
-            if one.name not in settled:
-                yield Doubt(math.inf, f"{one.name} failed, and no later request shows a recovery")
-        elif one.is_doubtful or (one.is_suspicion and one.name not in settled):
-            verb = _without_success(one) if one.is_doubtful else _VERBS[one.symptom]
-            text = f"{one.name} {verb} for up to {one.length_s:.0f} s, which may have been an outage"
-            yield Doubt(math.inf if one.is_doubtful and not one.has_ended else one.length_s, text)
-
-
-def _without_success(incident: Incident) -> str:
-    if incident.declined == incident.name:
-        return "was only refused (not done)"
-    return f"did not succeed while {incident.declined} was refused" if incident.declined else "was silent"
+    for incident in beside_faults(case.incidents, case.impacts, case.facts):
+        name, is_expected = incident.name, incident.name in settled
+        if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
+            continue
+        text = f"{name} {incident.doubt or _VERBS[incident.symptom]}"
+        if not incident.has_ended and incident.symptom in (FAILED, SILENT):
+            yield Doubt(math.inf, f"{text}, and too few later requests show a recovery")
+            continue
+        text += f" for up to {incident.length_s:.0f} s, which may have been an outage"
+        if incident.is_doubtful and not is_expected:
+            yield Doubt(math.inf, f"{text}; if it is expected, add --tolerate 'outages{{{name}}}'")
+        else:
+            yield Doubt(incident.length_s, text)
 
 
 def _severity(incident: Incident) -> tuple[bool, bool, float]:
