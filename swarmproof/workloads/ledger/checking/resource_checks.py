@@ -147,7 +147,7 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
 def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Check) -> Check:
     cause = conclusion.doubts[0].cause if conclusion.verdict == UNKNOWN else None
     if cause in (Cause.UNRELIABLE_RESOURCE, Cause.UNCHECKED_OBJECTS):
-        evidence = without_verdict(check).evidence
+        evidence = {"lost_at_least": False} | without_verdict(check).evidence
         del evidence["incomplete_records"]
         return replace(check, evidence=evidence, observations=())
     # The ledger's remedy is a method that a resource lacks.
