@@ -6,8 +6,6 @@ therefore records how it is used: whether its status is looked at, compared with
 
 import ast
 import contextlib
-import functools
-import linecache
 import re
 import sys
 from collections.abc import Sequence
@@ -20,6 +18,7 @@ from urllib.parse import unquote, urlsplit
 import requests
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.recording.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.records.tracking.call_outcomes import READING, http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response
@@ -134,8 +133,7 @@ class InvariantClient(ReadClient):
     ) -> None:
         super().__init__(environment, host, user)
         self._redirects = redirects
-        #: The values of the headers that were given to requests, and the paths that were read without a redirect.
-        self.sent_headers: set[str] = set()
+        #: The paths that were read without a redirect.
         self.pages: set[str] = set()
         self._has_begun = False
         self._uses: list[_Use] = []
@@ -150,7 +148,6 @@ class InvariantClient(ReadClient):
         return super()._is_error(status) and not (self._has_begun and status in _DENIED)
 
     def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
-        self.sent_headers.update(map(str, {**self.headers, **(options.get("headers") or {})}.values()))
         response = super()._http_request(method, url, *arguments, **options)
         if self._has_begun:
             if not options.get("stream"):
@@ -164,10 +161,7 @@ class InvariantClient(ReadClient):
         self._has_written |= self._has_begun and isinstance(request, requests.PreparedRequest) and _writes(request)
         return super().send(request, *arguments, **options)
 
-    def note_protocol_call(self) -> None:
-        self._has_written |= self._has_begun  # any method may write
-
-    def note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+    def note_call(self, *, writes: bool, streams: bool = False) -> None:
         self._has_written |= self._has_begun and writes
 
     def _keep(self, response: requests.Response) -> None:
@@ -238,20 +232,7 @@ def _is_asserting(frame: FrameType | None) -> bool:
     """
     is_result = False
     while frame is not None and not str(frame.f_globals.get("__name__")).startswith("swarmproof.workloads."):
-        asserts, results = _deciding_lines(frame.f_code.co_filename)
-        if frame.f_lineno in asserts:
+        if is_within(frame, ast.Assert):
             return True
-        is_result, frame = frame.f_lineno in results, frame.f_back
+        is_result, frame = is_within(frame, ast.Return), frame.f_back
     return is_result
-
-
-@functools.cache
-def _deciding_lines(file: str) -> tuple[set[int], set[int]]:
-    """Return the lines of a file's `assert` statements, and those of its `return` statements and lambdas."""
-    asserts, results = set[int](), set[int]()
-    with contextlib.suppress(SyntaxError, ValueError):
-        for node in ast.walk(ast.parse("".join(linecache.getlines(file)))):
-            if isinstance(node, ast.Assert | ast.Return | ast.Lambda):
-                lines = asserts if isinstance(node, ast.Assert) else results
-                lines.update(range(node.lineno, (node.end_lineno or node.lineno) + 1))
-    return asserts, results

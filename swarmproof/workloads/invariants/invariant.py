@@ -318,10 +318,7 @@ class InvariantFinalReader(FinalReader):
 
     def _check(self, name: str, declared: Invariant, *, has_lost_workers: bool) -> InvariantOutcome:
         first = _Evaluation(declared, self.phase.environment)
-        with (
-            _WORKER_STATE.watching(name, first.client.sent_headers) as stale,
-            WORKER_FILES.watching(declared.function) as files,
-        ):
+        with _WORKER_STATE.watching(name) as stale, WORKER_FILES.watching(declared.function) as files:
             outcome, message = _evaluate(first, declared, self.phase.environment)
         hidden = _unshared(stale, declared)
         if hidden or files:

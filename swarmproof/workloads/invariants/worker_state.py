@@ -9,8 +9,7 @@ Running the invariant in the workers too would repeat its requests, and each wor
 import contextlib
 import inspect
 import itertools
-import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from locust import events
@@ -19,15 +18,13 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.workloads.invariants.script_state import ScriptState
-from swarmproof.workloads.invariants.watched_dict import WatchedDict
 
 _MESSAGE: Final = "swarmproof_invariant_state"
 _INIT: Final = "init"
 _START: Final = "start"
-_NUMBER: Final = re.compile(r"(?<![A-Za-z\d.])\d{1,30}(?![A-Za-z\d.])")
 
-#: By invariant, the fingerprints of its variables.
-_Prints = dict[str, dict[str, str]]
+#: Fingerprints by invariant and variable.
+_Prints = dict[tuple[str, str], str]
 
 
 class WorkerState:
@@ -39,64 +36,36 @@ class WorkerState:
         self._at: dict[str, _Prints] = {}
         #: In the master: invariant, variable, the moment since which a worker has changed it, and its value there.
         self._changes: set[tuple[str, str, str, str]] = set()
-        #: Counters stay out of date when an earlier invariant has drawn from them.
-        self._counters: set[str] = set()
         prepend_listener(events.init, self._on_init)
 
     @contextlib.contextmanager
-    def watching(self, invariant: str, sent_headers: Collection[str]) -> Iterator[list[str]]:
-        """Surround an invariant, which fills `sent_headers`. The list then has the variables that it could not see."""
+    def watching(self, invariant: str) -> Iterator[list[str]]:
+        """Surround an invariant. The list then has the variables that it could not see."""
         hidden: list[str] = []
-        if all(change[0] != invariant for change in self._changes):
+        changes = [change for name, *change in self._changes if name == invariant]
+        if not changes:
             yield hidden
             return
-        state = ScriptState(self._functions()[invariant])
-        before = state.fingerprints
-        stale = {
-            label
-            for name, label, moment, digest in self._changes
-            if name == invariant
-            and (label in self._counters or digest != before.get(label) == self._at[moment].get(name, {}).get(label))
-        }
-        known = {label: state.variables[label] for label in stale & before.keys()}
-        counters = {label: repr(value) for label, (value, *_) in known.items() if type(value) is itertools.count}
-        self._counters |= counters.keys()
-        dicts = {
-            label: WatchedDict(holder, key, value, state.texts)
-            for label, (value, _, holder, key) in known.items()
-            if isinstance(value, dict) and holder is not None and not state.texts.isdisjoint(value)
-        }
-        try:
-            yield hidden
-        finally:
-            for watched in dicts.values():
-                watched.remove()
-        for label, watched in dicts.items():
-            if not watched.is_wholly_read:
-                used = tuple(f"{label}[{key!r}]" for key in watched.looked_up)
-                stale -= {
-                    label,
-                    *(part for part in stale if part.startswith(f"{label}[") and not part.startswith(used)),
-                }
+        before = ScriptState(self._functions()[invariant])
+        yield hidden
         # What the invariant itself has set, such as a connection or a cached token, does not depend on the users.
-        after = self._prints_of(invariant)
-        stale = {label for label in stale if label in counters or before.get(label) == after.get(label)}
-        computed = set(sent_headers) - state.texts - state.dict_texts
-        stale -= {
-            label for label, was in counters.items() if _numbers_requests(was, repr(known[label].value), computed)
-        }
-        hidden += _names(stale)
+        # A counter is the exception: it can only be read by changing it.
+        after = ScriptState(self._functions()[invariant]).fingerprints
+        hidden += _names(
+            label
+            for label, moment, digest in changes
+            if digest != before.fingerprints.get(label) == after.get(label) == self._at[moment].get((invariant, label))
+            or (moment == _START and isinstance(before.values.get(label), itertools.count))
+        )
 
     def variables_of(self, invariant: str) -> list[str]:
         """Return the variables of an invariant that a lost worker could have changed without reporting it."""
-        variables = ScriptState(self._functions()[invariant]).variables.items()
-        return _names(label for label, (value, *_) in variables if not (callable(value) or inspect.ismodule(value)))
-
-    def _prints_of(self, invariant: str) -> dict[str, str]:
-        return ScriptState(self._functions()[invariant]).fingerprints
+        values = ScriptState(self._functions()[invariant]).values
+        return _names(label for label, value in values.items() if not (callable(value) or inspect.ismodule(value)))
 
     def _prints(self) -> _Prints:
-        return {name: self._prints_of(name) for name in self._functions()}
+        found = {name: ScriptState(function).fingerprints for name, function in self._functions().items()}
+        return {(name, label): digest for name, prints in found.items() for label, digest in prints.items()}
 
     def _on_init(self, environment: Any, **_: Any) -> None:
         self._runner = environment.runner
@@ -114,12 +83,9 @@ class WorkerState:
         self._changes.clear()
 
     def _on_test_stop(self, **_: Any) -> None:
+        now = self._prints()
         changes = [
-            (name, label, moment, now.get(label, ""))
-            for name, now in self._prints().items()
-            for moment, then in self._at.items()
-            for label in now.keys() | then.get(name, {}).keys()
-            if then.get(name, {}).get(label) != now.get(label)
+            (*key, moment, digest) for moment, then in self._at.items() for key, digest in now.items() - then.items()
         ]
         if changes:
             with contextlib.suppress(RPCError):  # the master then counts this worker as lost
@@ -127,13 +93,6 @@ class WorkerState:
 
     def _on_changes(self, msg: Any, **_: Any) -> None:
         self._changes.update(map(tuple, msg.data))
-
-
-def _numbers_requests(before: str, after: str, headers: Iterable[str]) -> bool:
-    """Return whether all that was drawn between two `repr`s of an `itertools.count` was sent in headers, as ids are."""
-    start, stop = ([int(digits) for digits in _NUMBER.findall(text)] for text in (before, after))
-    sent = {int(digits) for header in headers for digits in _NUMBER.findall(header)}
-    return bool(start and stop and start < stop) and sent.issuperset(range(start[0], stop[0], *start[1:]))
 
 
 def _names(labels: Iterable[str]) -> list[str]:

@@ -9,21 +9,19 @@ every running thread would make the second UNKNOWN, and reporting none would pas
 """
 
 import ast
-import contextlib
 import functools
-import inspect
-import linecache
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from traceback import walk_stack
-from types import CodeType, FrameType, FunctionType
-from typing import Any, Final, NamedTuple
+from types import CodeType, FrameType
+from typing import Any, Final
 from weakref import WeakValueDictionary
 
 import gevent
 
+from swarmproof.load.fleet.recording import script_source as source
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
 from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users_file
 from swarmproof.load.locust_adapter.http_clients.in_flight import waiting_greenlets
@@ -34,19 +32,8 @@ from swarmproof.records.run.load_kinds import UNFINISHED_CHECK
 _GRACE_S: Final = 3.0
 _POLL_S: Final = 0.05
 
-_FUNCTIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
-_LOOPS: Final = (ast.While, ast.For, ast.AsyncFor)
-
 #: By their ids. The garbage collector cannot list them, because most objects are frozen.
 _greenlets: Final[WeakValueDictionary[int, Any]] = WeakValueDictionary()
-
-
-class _Scope(NamedTuple):
-    """A function of the script, and what its names refer to."""
-
-    code: CodeType
-    names: Mapping[str, Any]
-    owner: Any
 
 
 class PendingChecks:
@@ -104,21 +91,21 @@ def _is_in_our_client(greenlet: Any) -> bool:
 def _pending_in(greenlet: Any) -> CodeType | None:
     """Return the function in which this greenlet has yet to reach an `assert`."""
     frames = _frames(greenlet)[::-1]
-    own = [frame for frame in frames if is_users_file(frame.f_code.co_filename)]
-    for frame in own:
-        scope = _Scope(frame.f_code, {**frame.f_globals, **frame.f_locals}, frame.f_locals.get("self"))
-        nodes, line = _nodes(scope.code), frame.f_lineno
-        loop_ends = [end for one in nodes if isinstance(one, _LOOPS) and one.lineno <= line <= (end := _end(one))]
-        ahead = [one for one in nodes if _end(one) > max(loop_ends, default=line)]
-        if not loop_ends:  # it may be evaluating an assert; a call that it is in is judged by the next frame
-            ahead += [one for one in nodes if isinstance(one, ast.Assert) and _end(one) == line]
-        if _is_single_check(scope, ahead):
-            return scope.code
-        if loop_ends:
+    in_script = [frame for frame in frames if is_users_file(frame.f_code.co_filename)]
+    for frame in in_script:
+        code, line = frame.f_code, frame.f_lineno
+        loops = source.nodes_in(source.body_of(code), ast.While, ast.For, ast.AsyncFor)
+        loop_end = max((loop.end_lineno for loop in loops if loop.lineno <= line <= loop.end_lineno), default=0)
+        names = {**frame.f_globals, **frame.f_locals}
+        is_ahead = _reaches_assert(code, names, set(), after=loop_end or line)
+        if (is_ahead or (not loop_end and source.is_within(frame, ast.Assert))) and not _is_monitor(code):
+            return code
+        if loop_end:
             return None
-    if not own and (waiting := _scope_of(_scheduled(greenlet, frames))):
-        return waiting.code if _is_single_check(waiting, _nodes(waiting.code)) else None
-    return None
+    if in_script or not source.is_script_function(function := _scheduled(greenlet, frames)):
+        return None
+    code = function.__code__
+    return code if _reaches_assert(code, source.names_of(function), set()) and not _is_monitor(code) else None
 
 
 def _scheduled(greenlet: Any, frames: list[FrameType]) -> Any:
@@ -126,77 +113,32 @@ def _scheduled(greenlet: Any, frames: list[FrameType]) -> Any:
     for frame in frames:
         if frame.f_code is threading.Timer.run.__code__:
             timer = frame.f_locals["self"]
-            return None if timer.finished.is_set() else timer.function
-    return None if frames else vars(greenlet).get("_run")
+            return None if timer.finished.is_set() else _unwrapped(timer.function)
+    return None if frames else _unwrapped(vars(greenlet).get("_run"))
 
 
-def _is_single_check(scope: _Scope, nodes: Iterable[ast.AST]) -> bool:
-    """Whether these nodes lead to an `assert`. A function that names itself, to set its next timer, is a monitor."""
-    return scope.code.co_name not in scope.code.co_names + scope.code.co_freevars and _asserts(scope, nodes, set())
+def _unwrapped(function: Any) -> Any:
+    return function.func if isinstance(function, functools.partial) else function
 
 
-def _asserts(scope: _Scope, nodes: Iterable[ast.AST], seen: set[CodeType]) -> bool:
-    """Whether one of these nodes is an `assert`, or calls a function of the script that leads to one."""
-    seen.add(scope.code)
-    for node in nodes:
+def _is_monitor(code: CodeType) -> bool:
+    """Whether a function names itself, to set its next timer."""
+    return code.co_name in code.co_names + code.co_freevars
+
+
+def _reaches_assert(code: CodeType, names: Mapping[str, Any], seen: set[CodeType], after: int = 0) -> bool:
+    """Whether a function has an `assert` after this line, or calls a function of the script that leads to one."""
+    seen.add(code)
+    for node in (
+        node for node in source.nodes_in(source.body_of(code), ast.Assert, ast.Call) if node.end_lineno > after
+    ):
         if isinstance(node, ast.Assert):
             return True
-        called = _scope_of(_resolve(node.func, scope)) if isinstance(node, ast.Call) else None
-        if called and called.code not in seen and _asserts(called, _nodes(called.code), seen):
+        called = _unwrapped(source.resolve(node.func, names))
+        is_new = source.is_script_function(called) and called.__code__ not in seen
+        if is_new and _reaches_assert(called.__code__, source.names_of(called), seen):
             return True
     return False
-
-
-def _resolve(node: ast.AST, scope: _Scope) -> Any:
-    """Return what a dotted name refers to, without running any code of the script."""
-    if isinstance(node, ast.Name):
-        return scope.owner if node.id == "self" else scope.names.get(node.id)
-    if isinstance(node, ast.Attribute):
-        owner = _resolve(node.value, scope)
-        found = inspect.getattr_static(owner, node.attr, None)
-        return found.__get__(owner) if isinstance(found, FunctionType) and owner is not None else found
-    return None
-
-
-def _scope_of(function: Any) -> _Scope | None:
-    if isinstance(function, functools.partial):
-        function = function.func
-    owner = None
-    if inspect.ismethod(function):
-        owner, function = function.__self__, function.__func__
-    if not isinstance(function, FunctionType) or not is_users_file(function.__code__.co_filename):
-        return None
-    names = dict(function.__globals__)
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        with contextlib.suppress(ValueError):  # it has no value yet
-            names[name] = cell.cell_contents
-    return _Scope(function.__code__, names, names.get("self") if owner is None else owner)
-
-
-@functools.lru_cache(maxsize=1024)
-def _nodes(code: CodeType) -> tuple[ast.AST, ...]:
-    """The syntax of a function, without that of the functions that it defines. Empty if its source is gone."""
-    try:
-        tree = ast.parse("".join(linecache.getlines(code.co_filename)))
-    except (SyntaxError, ValueError):
-        return ()
-    for node in ast.walk(tree):
-        if isinstance(node, _FUNCTIONS) and getattr(node, "name", "<lambda>") == code.co_name:
-            first = min(one.lineno for one in (node, *getattr(node, "decorator_list", ())))
-            if first == code.co_firstlineno:
-                return tuple(_below(node))
-    return ()
-
-
-def _below(node: ast.AST) -> Iterator[ast.AST]:
-    for child in ast.iter_child_nodes(node):
-        if not isinstance(child, _FUNCTIONS):
-            yield child
-            yield from _below(child)
-
-
-def _end(node: ast.AST) -> int:
-    return getattr(node, "end_lineno", None) or 0
 
 
 # On import, because a locustfile may start its threads before the first test.

@@ -36,14 +36,14 @@ class _ReadAccounts(Accounts):
         if client.retry_until:  # an invariant is not run again after an error
             rpc.waits_for_ready = True
         rpc.run()
-        client.note_grpc_call(writes=not only_reads(method.path), streams=False)
+        client.note_call(writes=not only_reads(method.path))
         code, details = status_of(rpc.failure)
         is_absent = code is Code.NOT_FOUND and not rpc.received_bytes
         if not (code is Code.OK or is_absent or rpc.is_expected or isinstance(rpc.failure, Cancelled)):
             client.error = ReadError(f"{method.path} failed: {code.name}: {details}", _LIKE_HTTP.get(code, 0))
 
     def life_of(self, rpc: Rpc) -> None:
-        self._client.note_grpc_call(writes=False, streams=True)
+        self._client.note_call(writes=False, streams=True)
 
 
 def read_channel(client: ReadClient, environment: Any, host: str | None) -> "Channel":

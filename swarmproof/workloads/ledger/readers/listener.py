@@ -57,7 +57,7 @@ class _WaitingClient(ReadClient):
         finally:
             self.is_subscribing = False
 
-    def note_grpc_call(self, *, writes: bool, streams: bool) -> None:
+    def note_call(self, *, writes: bool, streams: bool = False) -> None:
         if streams:
             self.note_subscription()
 

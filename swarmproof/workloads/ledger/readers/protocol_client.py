@@ -36,7 +36,7 @@ class _ReaderRecording(Recording):
 
     def succeeded(self, name: str, *_: Any, **__: Any) -> None:
         if self._connector.preparing is None:
-            self._reader.note_protocol_call()
+            self._reader.note_call(writes=True)  # any method may
 
     def failed(
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, failure: RequestFailure, **_: Any

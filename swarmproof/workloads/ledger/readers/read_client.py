@@ -134,11 +134,6 @@ class ReadClient(requests.Session):
             self.protocol = open_client(self, self._environment, users, host)
         return getattr(self.protocol, name)
 
-    def note_protocol_call(self) -> None:
-        """A request of the users' protocol has succeeded."""
-        self.active_at = time.monotonic()
-        self.trace.responses += 1
-
     def close_protocol(self) -> None:
         """The next call connects again, and runs `on_connect`."""
         protocol, self.protocol = self.protocol, None
@@ -161,8 +156,8 @@ class ReadClient(requests.Session):
             self.cached_grpc_channel = read_channel(self, self._environment, self._host)
         return self.cached_grpc_channel
 
-    def note_grpc_call(self, *, writes: bool, streams: bool) -> None:
-        """A call on `channel` has been answered, or its stream has begun."""
+    def note_call(self, *, writes: bool, streams: bool = False) -> None:
+        """A call of gRPC or of the users' protocol has been answered, or its stream has begun."""
         self.active_at = time.monotonic()
         self.trace.responses += 1
 
