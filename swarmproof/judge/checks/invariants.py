@@ -1,6 +1,7 @@
 """One check for each `@invariant` of the locustfile, from the outcomes in run.json."""
 
 import json
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from fnmatch import fnmatchcase
@@ -23,6 +24,8 @@ from swarmproof.records.tracking.call_outcomes import READING
 
 #: So few requests of one name can all fail by chance, as during a fault.
 _FEW: Final = 3
+#: The end of an object's path: a number, or a long hexadecimal id.
+_ID: Final = re.compile(r"(/\d+|/[\da-f-]{16,})?/?$")
 
 
 def checks(case: Case) -> list[Check]:
@@ -78,7 +81,7 @@ def _gaps_in_load(case: Case) -> tuple[str, str]:
         has_results = bool(working & {*to_results, *effects.creating})
         failures = [sent[name] for name in failed]
         is_chance = max(failures, default=0) <= _FEW and 2 * sum(failures) < sum(sent[name] for name in working)
-        is_tested = (is_chance and (has_results or not doubtful)) or any(_is_update(name, pages) for name in working)
+        is_tested = (is_chance and (has_results or not doubtful)) or _has_update(working, effects, pages)
         if effects.has_changed_pages and (working or doubtful):
             is_tested, doubtful = True, doubtful if working else []
     if is_tested or not sent or _has_recorded_changes(case):
@@ -104,10 +107,15 @@ def _writes_among(names: Iterable[str], effects: LoadEffects | None) -> list[str
     return [name for name in writes if name not in effects.setup] or writes
 
 
-def _is_update(name: str, pages: set[str]) -> bool:
-    """Logins and searches are not sent with PUT or PATCH, nor posted to a page that an invariant reads."""
-    method, _, path = name.partition(" ")
-    return method in ("PUT", "PATCH") or (method == "POST" and path in pages)
+def _has_update(names: Iterable[str], effects: LoadEffects, pages: set[str]) -> bool:
+    """Logins and searches are not sent with PUT or PATCH, nor to a collection that an invariant reads."""
+    collections = {_ID.sub("", page) for page in pages} - {""}
+    return any(
+        name.startswith(("PUT ", "PATCH "))
+        or name.removeprefix("POST ") in pages
+        or _ID.sub("", effects.addresses.get(name, "")) in collections
+        for name in names
+    )
 
 
 def _are_new_objects(paths: set[str]) -> bool:

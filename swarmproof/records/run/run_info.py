@@ -186,6 +186,8 @@ class LoadEffects(JsonRecord):
     #: The request names that were sent only in `on_start` or `on_stop`, and those that were answered with 201.
     setup: Sequence[str] = ()
     creating: Sequence[str] = ()
+    #: By request name, the path of a task's write, or "" if other operations may share it.
+    addresses: Mapping[str, str] = EMPTY
     #: A page that an invariant names has changed during the load, and not after it.
     has_changed_pages: bool = False
 

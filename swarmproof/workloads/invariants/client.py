@@ -126,30 +126,25 @@ class _ErrorPage(Response):
 
 
 class InvariantClient(ReadClient):
-    """Until `begin_evaluation`, which is after the login, it behaves like the client of a reader."""
+    """Until `has_begun` is set, after the login, it behaves like the client of a reader."""
 
-    def __init__(
-        self, environment: Any, host: str | None = None, user: Any = None, redirects: Sequence[str] = ()
-    ) -> None:
+    def __init__(self, environment: Any, host: str | None, user: Any, redirects: Sequence[str]) -> None:
         super().__init__(environment, host, user)
         self._redirects = redirects
         #: The paths that were read without a redirect.
         self.pages: set[str] = set()
-        self._has_begun = False
+        self.has_begun = False
         self._uses: list[_Use] = []
         #: By method, URL and body: the request, and the status and content of its first response.
         self._reads: dict[tuple[Any, ...], tuple[requests.PreparedRequest, int, bytes]] = {}
         self._has_written = False
 
-    def begin_evaluation(self) -> None:
-        self._has_begun, self.error = True, None
-
     def _is_error(self, status: int) -> bool:
-        return super()._is_error(status) and not (self._has_begun and status in _DENIED)
+        return super()._is_error(status) and not (self.has_begun and status in _DENIED)
 
     def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         response = super()._http_request(method, url, *arguments, **options)
-        if self._has_begun:
+        if self.has_begun:
             if not options.get("stream"):
                 self._keep(response)
             if use := _use_of(response, self._redirects):
@@ -158,11 +153,11 @@ class InvariantClient(ReadClient):
         return response
 
     def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
-        self._has_written |= self._has_begun and isinstance(request, requests.PreparedRequest) and _writes(request)
+        self._has_written |= self.has_begun and isinstance(request, requests.PreparedRequest) and _writes(request)
         return super().send(request, *arguments, **options)
 
     def note_call(self, *, writes: bool, streams: bool = False) -> None:
-        self._has_written |= self._has_begun and writes
+        self._has_written |= self.has_begun and writes
 
     def _keep(self, response: requests.Response) -> None:
         sent = (response.history or [response])[0].request

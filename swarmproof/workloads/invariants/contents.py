@@ -44,7 +44,9 @@ def module_of(value: Any) -> str:
         value = value.__self__
     if isinstance(value, ModuleType):
         return value.__name__
-    return (value if isinstance(value, type | FunctionType) else type(value)).__module__ or ""
+    if isinstance(value, FunctionType):  # a library's decorator copies `__module__` from the script
+        return str(value.__globals__.get("__name__"))
+    return (value if isinstance(value, type) else type(value)).__module__ or ""
 
 
 def package_of(value: Any) -> str:

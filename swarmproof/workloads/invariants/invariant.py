@@ -5,6 +5,8 @@ import inspect
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
+from fnmatch import fnmatchcase
+from functools import partial
 from itertools import takewhile
 from typing import Any, Final, NamedTuple, TypeVar, overload
 
@@ -63,17 +65,18 @@ _DECLARED: Final[dict[str, Invariant]] = {}
 _WORKER_STATE: Final = WorkerState(lambda: {name: one.function for name, one in _DECLARED.items()})
 
 
-def _named_pages() -> list[Page]:
-    """Return the paths in the code of those invariants that can only send GET."""
+def _pages_to_compare(place: str) -> list[Page]:
+    """Return the paths of the invariants that only send GET; none if a redirect to `place` is known to be a success."""
     pages: list[Page] = []
     for declared in _DECLARED.values():
         state = ScriptState(declared.function)
-        if declared.takes_client and not state.may_write and state.names.isdisjoint(_WRITING_METHODS):
+        if declared.takes_client and not state.may_write and state.attributes.isdisjoint(_WRITING_METHODS):
             pages += [(declared.host, text) for text in sorted(state.texts) if text.startswith("/")]
-    return list(dict.fromkeys(pages))
+    known = [path for _, path in pages] + [path for declared in _DECLARED.values() for path in declared.redirects]
+    return [] if any(fnmatchcase(place, path) for path in known) else list(dict.fromkeys(pages))
 
 
-_LOAD_WATCH: Final = LoadWatch(_named_pages)
+_LOAD_WATCH: Final = LoadWatch(_pages_to_compare)
 
 
 @overload
@@ -176,26 +179,7 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
 
     With HELD, a message says why other instances of the application could not be checked.
     """
-    return _evaluate(_Evaluation(one, environment), one, environment)
-
-
-def _evaluate(first: "_Evaluation", one: Invariant, environment: Any) -> tuple[str, str]:
-    with first:
-        outcome, message = first.run()
-        if outcome != HELD or not first.sees_other_answers():
-            return outcome, message
-        if not first.is_repeatable():
-            return HELD, "its responses vary, and it is not repeated because it may have side effects"
-        for number in _repetitions():
-            if number > _REPEATS // 2:  # or a balancer that takes turns could give every run the same instance
-                first.client.answers_alike(*first.client.repeatable_reads()[0])
-            with _Evaluation(one, environment) as again:
-                outcome, message = again.run(retries=False)
-                if outcome == UNDECIDED and (again.client.error or not again.has_started):
-                    return HELD, f"when it was repeated, {message}"  # such as a rate limit
-                if outcome != HELD:
-                    return outcome, f"{message} (in run {number + 1} on new connections; do the instances differ?)"
-    return HELD, ""
+    return _Evaluation(one, environment).run()
 
 
 def _repetitions(budget_s: float = _REPEATS_S) -> Iterator[int]:
@@ -203,77 +187,78 @@ def _repetitions(budget_s: float = _REPEATS_S) -> Iterator[int]:
     return takewhile(lambda number: number <= _FEW_REPEATS or time.monotonic() < deadline, range(1, _REPEATS + 1))
 
 
-class _Evaluation(contextlib.AbstractContextManager["_Evaluation"]):
-    """One call of an invariant, with its own session."""
+class _Evaluation:
+    """Calls an invariant, and calls it again with new sessions if the application's instances may differ."""
 
-    def __init__(self, one: Invariant, environment: Any) -> None:
-        self._one = one
-        self.client = InvariantClient(environment, one.host, one.user, one.redirects)
-        self.has_started = False
-        self._state: dict[str, str] | None = None
+    def __init__(self, declared: Invariant, environment: Any) -> None:
+        self._declared = declared
+        self._new_client = partial(InvariantClient, environment, declared.host, declared.user, declared.redirects)
+        #: That of the first call.
+        self.client = self._new_client()
+        self.client.retry_until = time.monotonic() + min(RECOVERY_S, declared.timeout_s / 2)
+        self._fingerprints: dict[str, str] = {}
 
-    def __exit__(self, *_: object) -> None:
-        self.client.close()
+    def run(self) -> tuple[str, str]:
+        with self.client as first:
+            outcome, message = self._outcome(first)
+            reads = first.repeatable_reads()
+            if outcome != HELD or self._are_answered_alike(reads):
+                return outcome, message
+            state = ScriptState(self._declared.function)
+            if state.may_write or state.fingerprints != self._fingerprints:
+                return HELD, "its responses vary, and it is not repeated because it may have side effects"
+            for number in _repetitions():
+                if number > _REPEATS // 2:  # or a balancer that takes turns could give every run the same instance
+                    first.answers_alike(*reads[0])
+                with self._new_client() as client:
+                    outcome, message = self._outcome(client)
+                if outcome == UNDECIDED and (client.error or not client.has_begun):
+                    return HELD, f"when it was repeated, {message}"  # such as a rate limit
+                if outcome != HELD:
+                    return outcome, f"{message} (in run {number + 1} on new connections; do the instances differ?)"
+        return HELD, ""
 
-    def run(self, *, retries: bool = True) -> tuple[str, str]:
-        client = self.client
-        if retries:
-            client.retry_until = time.monotonic() + min(RECOVERY_S, self._one.timeout_s / 2)
+    def _are_answered_alike(self, reads: Sequence[Any]) -> bool:
+        with contextlib.suppress(ReadError), self._time_limit():
+            return all(
+                self.client.answers_alike(*read) for read in reads for _ in _repetitions(_REPEATS_S / len(reads))
+            )
+        return False
+
+    def _outcome(self, client: InvariantClient) -> tuple[str, str]:
         try:
-            result = self._call()
+            result = self._call(client)
         except Exception as error:
-            if not (self.has_started and isinstance(error, AssertionError)):
-                return UNDECIDED, self._doubt(has_held=False) or describe(error)
-            outcome, message = VIOLATED, describe(error)
+            outcome = VIOLATED if client.has_begun and isinstance(error, AssertionError) else UNDECIDED
+            message = describe(error)
         else:
             if result is None and not __debug__:
                 return UNDECIDED, "Python runs with -O, which removes assertions"
             if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
                 return UNDECIDED, f"it returned a value of type {type(result).__name__}; assert, or return a bool"
             outcome, message = (HELD, "") if result is None or result else (VIOLATED, "it returned False")
-        doubt = self._doubt(has_held=outcome == HELD)
+        doubt = describe(client.error) if client.error else client.doubt(has_held=outcome == HELD)
         return (UNDECIDED, doubt) if doubt else (outcome, message)
 
-    def sees_other_answers(self) -> bool:
-        """Send the function's requests again if they only read, and return whether any response differs."""
-        reads = self.client.repeatable_reads()
-        try:
-            with self._time_limit():
-                for read in reads:
-                    if not all(self.client.answers_alike(*read) for _ in _repetitions(_REPEATS_S / len(reads))):
-                        return True
-        except ReadError:
-            return True
-        return False
-
-    def is_repeatable(self) -> bool:
-        """Return whether the call has left the script's variables alone, and had no other means of writing."""
-        state = ScriptState(self._one.function)
-        return self._state == state.fingerprints and not state.may_write
-
-    def _call(self) -> Any:
-        one, ledgers = self._one, LedgerFinalReader.ledgers.values()
-        login = one.login or next((each.login for each in ledgers if each.login and each.host == one.host), None)
+    def _call(self, client: InvariantClient) -> Any:
+        declared, ledgers = self._declared, LedgerFinalReader.ledgers.values()
+        logins = (ledger.login for ledger in ledgers if ledger.login and ledger.host == declared.host)
         with self._time_limit():
-            if one.takes_client:
-                if login:
-                    login(self.client)
-                self._state = ScriptState(one.function).fingerprints
-            self.has_started = True
-            self.client.begin_evaluation()
+            if declared.takes_client:
+                if login := declared.login or next(logins, None):
+                    login(client)
+                self._fingerprints = self._fingerprints or ScriptState(declared.function).fingerprints
+            client.has_begun, client.error = True, None
             since_s = time.monotonic()
-            result = one.function(self.client) if one.takes_client else one.function()
+            result = declared.function(client) if declared.takes_client else declared.function()
         if error := background_errors.take_since(since_s):  # from a greenlet, thread or pool
             raise error if isinstance(error, Exception) else TimeoutError(str(error))
         return result
 
     def _time_limit(self) -> contextlib.AbstractContextManager[None]:
-        deadline = time.monotonic() + self._one.timeout_s
-        overdue = f"it did not finish within {self._one.timeout_s:g} s; see timeout="
+        deadline = time.monotonic() + self._declared.timeout_s
+        overdue = f"it did not finish within {self._declared.timeout_s:g} s; see timeout="
         return time_limit(lambda: overdue if time.monotonic() > deadline else "")
-
-    def _doubt(self, *, has_held: bool) -> str:
-        return describe(self.client.error) if self.client.error else self.client.doubt(has_held=has_held)
 
 
 def _unshared(variables: Sequence[str], declared: Invariant) -> list[str]:
@@ -317,9 +302,9 @@ class InvariantFinalReader(FinalReader):
             self._record()
 
     def _check(self, name: str, declared: Invariant, *, has_lost_workers: bool) -> InvariantOutcome:
-        first = _Evaluation(declared, self.phase.environment)
+        evaluation = _Evaluation(declared, self.phase.environment)
         with _WORKER_STATE.watching(name) as stale, WORKER_FILES.watching(declared.function) as files:
-            outcome, message = _evaluate(first, declared, self.phase.environment)
+            outcome, message = evaluation.run()
         hidden = _unshared(stale, declared)
         if hidden or files:
             outcome, message = BLIND, _listed([*hidden, *files])
@@ -334,7 +319,7 @@ class InvariantFinalReader(FinalReader):
             name=name,
             outcome=outcome,
             message=message,
-            pages=sorted(first.client.pages) if first.client.repeatable_reads() else [],
+            pages=sorted(evaluation.client.pages) if evaluation.client.repeatable_reads() else [],
             redirects=list(declared.redirects),
             variables=list(map(redact, hidden)),
         )

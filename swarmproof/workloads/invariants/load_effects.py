@@ -2,6 +2,7 @@
 
 It is needed only if some kind of write always fails or is redirected. When a write first ends like that, the master
 fetches the pages that the invariants name, and compares them after the load. The invariants themselves are not run.
+Without these GETs, a redirect to a confirmation leaves the same records as one to a login page.
 
 A value that was sent and shows in a page would be no evidence: it may be the id of a product that was there before.
 """
@@ -25,6 +26,7 @@ from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.records.run.run_info import LoadEffects
 from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome
+from swarmproof.records.tracking.graphql import is_graphql
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 
 _MESSAGE: Final = "swarmproof_load_effects"
@@ -41,9 +43,9 @@ Page = tuple[str | None, str]
 
 
 class LoadWatch:
-    """One for each process. `pages` returns those that are safe to fetch."""
+    """One for each process. `pages` returns those to fetch when a write fails, or is redirected to a given path."""
 
-    def __init__(self, pages: Callable[[], list[Page]]) -> None:
+    def __init__(self, pages: Callable[[str], list[Page]]) -> None:
         self._pages = pages
         self._environment: Any = None
         self._reset()
@@ -55,7 +57,7 @@ class LoadWatch:
         self._reported: set[tuple[str, bool]] = set()
         #: In the master, from all processes.
         self._in_setup: set[str] = set()
-        self._in_tasks: set[str] = set()
+        self._in_tasks: dict[str, str] = {}
         self._creating: set[str] = set()
         self._baseline: Any = None
 
@@ -66,7 +68,8 @@ class LoadWatch:
         if changed:
             gevent.sleep(_STEADY_S)
         return LoadEffects(
-            setup=sorted(self._in_setup - self._in_tasks),
+            setup=sorted(self._in_setup - self._in_tasks.keys()),
+            addresses=self._in_tasks,
             creating=sorted(self._creating),
             has_changed_pages=bool(self._fetch(list(changed)).items() & changed.items()),
         )
@@ -93,20 +96,23 @@ class LoadWatch:
             self._reported.add(key)
             place = diversion(call.path, call.location) if call.answer is Answer.REDIRECT else ""
             is_doubtful = bool(place) or call.answer not in (Answer.REPLY, Answer.REDIRECT)
-            report = [redact(name), key[1], call.code == 201, is_doubtful, redact(place)]
+            # With a query or with GraphQL, one path may serve logins too.
+            address = "" if call.query or is_graphql(call.request) else redact(call.path)
+            report = [redact(name), address, key[1], call.code == 201, is_doubtful, redact(place)]
             # Without workers the message is handled at once, and its greenlet must not join the script's open block.
             with contextlib.suppress(RPCError), unobserved():
                 self._environment.runner.send_message(_MESSAGE, report)
 
     def _on_first_write(self, msg: Any, **_: Any) -> None:
-        name, is_setup, has_created, is_doubtful, place = msg.data
-        (self._in_setup if is_setup else self._in_tasks).add(name)
+        name, address, is_setup, has_created, is_doubtful, place = msg.data
         if has_created:
             self._creating.add(name)
-        if is_doubtful and not is_setup and self._baseline is None:
-            pages = self._pages()
-            if all(path != place for _, path in pages):
-                self._baseline = gevent.spawn(self._fetch, pages[:_MAX_PAGES])
+        if is_setup:
+            self._in_setup.add(name)
+            return
+        self._in_tasks[name] = address
+        if is_doubtful and self._baseline is None and (pages := self._pages(place)):
+            self._baseline = gevent.spawn(self._fetch, pages[:_MAX_PAGES])
 
     def _fetch(self, pages: list[Page]) -> dict[Page, bytes]:
         """Return a digest of each page that can be read without a login, which would be a write."""

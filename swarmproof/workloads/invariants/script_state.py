@@ -9,7 +9,7 @@ import functools
 import inspect
 import itertools
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MethodType
 from typing import Any, Final
 
@@ -34,8 +34,9 @@ class ScriptState:
         #: Both by function and variable, such as `stock:Customer.orders`.
         self.values: dict[str, Any] = {}
         self.fingerprints: dict[str, str] = {}
-        #: The constant paths that it passes to a method named `get`.
-        self.paths: list[str] = []
+        #: The strings that it uses as they are, and not as part of another; and the attributes that it names.
+        self.texts: set[str] = set()
+        self.attributes: set[str] = set()
         #: Whether it uses a library by which it could write, such as an SQL driver or its own session.
         self.may_write = False
         self._followed: set[tuple[int, int, bool]] = set()
@@ -72,16 +73,17 @@ class ScriptState:
             self._visit(wrapped if owner is None else MethodType(wrapped, owner), in_headers=in_headers)
 
     def _search(self, scope: str, nodes: Iterable[ast.AST], names: Mapping[str, Any], *, in_headers: bool) -> None:
-        for node in nodes:
-            match node:
-                case ast.Call(ast.Attribute(_, "get"), [path]):
-                    text = path.value if isinstance(path, ast.Constant) else resolve(path, names)
-                    self.paths += [text] if isinstance(text, str) and text.startswith("/") else []
-            children: Iterable[ast.AST] = ast.iter_child_nodes(node)
+        for node in (node for node in nodes if not isinstance(node, ast.Constant)):
+            children: Sequence[ast.AST] = list(ast.iter_child_nodes(node))
             with contextlib.suppress(Exception):  # a proxy object can raise anything, and must not hide the others
+                if isinstance(node, ast.Attribute):
+                    self.attributes.add(node.attr)
                 if (value := resolve(node, names)) is not UNRESOLVED:
                     children = node.args if isinstance(node, ast.Call) else ()
                     self._add(f"{scope}:{ast.unparse(node)}", value, in_headers=in_headers)
+                elif isinstance(node, ast.Call | ast.Assign | ast.Tuple | ast.List):
+                    items = (resolve(child, names) for child in children)
+                    self.texts.update(item for item in items if isinstance(item, str))
             is_headers = isinstance(node, ast.keyword) and node.arg == "headers"
             self._search(scope, children, names, in_headers=in_headers or is_headers)
 

@@ -50,12 +50,12 @@ class WorkerState:
         yield hidden
         # What the invariant itself has set, such as a connection or a cached token, does not depend on the users.
         # A counter is the exception: it can only be read by changing it.
-        after = ScriptState(self._functions()[invariant]).fingerprints
+        after, at_start = ScriptState(self._functions()[invariant]).fingerprints, self._at[_START]
         hidden += _names(
             label
             for label, moment, digest in changes
             if digest != before.fingerprints.get(label) == after.get(label) == self._at[moment].get((invariant, label))
-            or (moment == _START and isinstance(before.values.get(label), itertools.count))
+            or (type(before.values.get(label)) is itertools.count and digest != at_start.get((invariant, label)))
         )
 
     def variables_of(self, invariant: str) -> list[str]:

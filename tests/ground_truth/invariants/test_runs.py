@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from swarmproof.records.histories.events import read_events
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
@@ -133,8 +134,20 @@ def test_writes_that_are_turned_away_test_nothing(
     effects = read_run_info(records).load_effects
     assert effects
     assert (len(effects.setup), effects.has_changed_pages) == (3, target == "buy")
+    assert len(set(effects.addresses.values())) == 2
     diverted = LatencyStore.load(records).evidence.diverted.keys() - effects.setup
     assert len(diverted) == (9 if done.requests_to(f"/{target}")[0]["status"] == 302 else 0)
+
+
+@pytest.mark.extended
+def test_the_baseline_only_gets_named_pages_and_joins_no_block(tmp_path: Path) -> None:
+    done = run(tmp_path, "ledger_users.py")
+    last_write = max(at for at, line in enumerate(done.served) if line["path"] == "/status/400")
+    others = [(line["method"], line["path"]) for line in done.served[:last_write] if line["path"] != "/status/400"]
+    assert others == [("GET", "/sales")]
+    writes = [event for event in read_events(RunDirectory(tmp_path / "runs" / "latest")) if event.what == "write"]
+    writes.sort(key=lambda event: event.call_ns)
+    assert [event.status for event in writes[:6]] == ["fail"] * 6
 
 
 @pytest.mark.extended

@@ -10,7 +10,7 @@ import pytest
 from swarmproof.workloads.invariants.script_state import ScriptState
 
 SCRIPT = """
-import dataclasses, functools, queue, types
+import copy, dataclasses, functools, operator, os, queue, types
 
 @dataclasses.dataclass
 class Totals:
@@ -39,6 +39,7 @@ def task():
     global count
     totals.sold = derived.sold = count = Reader.late = 1
     jobs.put(1)
+    os.environ["SOLD_1"] = "1"
 """
 
 
@@ -49,12 +50,16 @@ def task():
         *("(totals.title, helper(totals))", "(totals.title, dataclasses.asdict(totals))", "totals == Totals()"),
         *("reader()", "Reader().seen", "wrapped()", "table['read']()", "jobs.qsize()", "nested.inner.sold"),
         *("hasattr(Reader, 'late')", "[count for _ in 'a']", "getattr(totals, 'sold')", "str(totals)"),
+        *("(totals.title, str(totals))", "(totals.title, totals == Totals())", "(totals.title, copy.copy(totals))"),
+        *("(totals.title, operator.attrgetter('sold')(totals))", "(nested.inner.title, repr(nested))"),
+        *("os.getenv(f'SOLD_{1}')", "dict(os.environ)", "os.environ.get('HOME')", "[count for count in 'a']"),
     ],
 )
 def test_a_change_is_seen_if_it_matters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, expression: str) -> None:
     path, script = tmp_path / "script.py", ModuleType("script")
     path.write_text(f"{SCRIPT}\ndef check(): return {expression}\n")
     script.__file__ = str(path)
+    monkeypatch.setenv("SOLD_1", "0")
     monkeypatch.setitem(sys.modules, "script", script)
     SourceFileLoader("script", str(path)).exec_module(script)
     result, fingerprints = script.check(), ScriptState(script.check).fingerprints

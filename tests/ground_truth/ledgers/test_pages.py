@@ -53,6 +53,7 @@ PAGES = {
     "newest": lambda refs, size: refs[-size:],
     "newest first": lambda refs, size: refs[::-1][:size],
     "by key": lambda refs, size: sorted(refs)[:size],
+    "by key, descending": lambda refs, size: sorted(refs)[::-1][:size],
     "by another column": lambda refs, size: sorted(refs, key=lambda ref: ref[::-1])[:size],
 }
 
@@ -76,6 +77,7 @@ def test_a_loss_is_accused_whatever_it_leaves(left):
     assert is_accused(writes, wiped, sampled=[9])
     assert is_accused(writes, wiped, complete=True)
     assert not is_accused(writes, wiped)
+    assert is_accused(writes, lambda refs: refs[:left][::-1])
     assert is_accused(writes_of(left + 2), lambda refs: refs[:left], faults_ns=[(left + 2) * STEP_NS])
 
 

@@ -19,6 +19,9 @@ START = 1000 * S
         ("PUT /a", OK, VALID),
         ("PATCH /a", OK, VALID),
         ("POST /read", OK, VALID),
+        ("POST order", OK, VALID),
+        ("DELETE order", OK, VALID),
+        ("POST search", OK, UNKNOWN),
         ("PUT /a", FAILED, UNKNOWN),
         ("POST /read", FAILED, UNKNOWN),
         ("PUT /setup", OK, UNKNOWN),
@@ -32,7 +35,8 @@ def test_another_write_must_be_an_update(tmp_path: Path, other: str, outcome: in
         recorder.record("POST /broken", at_ns, at_ns, at_ns + S // 1000, FAILED)
         recorder.record(other, at_ns, at_ns, at_ns + S // 1000, outcome)
     invariant = {"name": "sum", "outcome": HELD, "message": "", "pages": ["/read"]}
-    facts = {"invariants": [invariant], "load_effects": {"setup": ["PUT /setup"]}}
+    addresses = {"POST order": "/read/", "DELETE order": "/read/17", "POST search": "/read/a"}
+    facts = {"invariants": [invariant], "load_effects": {"setup": ["PUT /setup"], "addresses": addresses}}
     run = write_run(tmp_path, [], start_ns=START, facts=facts)
     log = LatencyLog(run.latency_dir / "w.msgpack", "w")
     log.append(recorder.take())

@@ -39,7 +39,7 @@ def _bodies(file: str) -> dict[tuple[str, int], list[ast.AST]]:
         for node in ast.walk(ast.parse("".join(linecache.getlines(file)))):
             if isinstance(node, ast.Lambda):
                 bodies["<lambda>", node.lineno].append(ast.copy_location(ast.Return(node.body), node))
-            elif isinstance(node, _FUNCTIONS):
+            elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
                 bodies[node.name, (node.decorator_list or [node])[0].lineno] += node.body
     return bodies
 
@@ -81,13 +81,14 @@ def names_of(function: Any) -> dict[str, Any]:
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         with contextlib.suppress(ValueError):  # it has no value yet
             names[name] = cell.cell_contents
-    for node in nodes_in(body_of(code), ast.Import, ast.ImportFrom):
+    nodes = (node for statement in body_of(code) for node in ast.walk(statement))
+    for node in (node for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)):
         for alias in node.names:
             name = alias.asname or alias.name.partition(".")[0]
             if isinstance(node, ast.Import):
                 names[name] = sys.modules.get(alias.name if alias.asname else name)
             else:
-                names[name] = inspect.getattr_static(sys.modules.get(node.module), alias.name, None)
+                names[name] = inspect.getattr_static(sys.modules.get(node.module or ""), alias.name, None)
     return names
 
 
@@ -99,6 +100,8 @@ def _outer_names(code: CodeType) -> set[str]:
 def resolve(node: ast.AST, names: Mapping[str, Any]) -> Any:
     """Return the value of a name with its attributes and constant keys, such as `Shop.totals["sold"]`."""
     match node:
+        case ast.Constant(value):
+            return value
         case ast.Name(name):
             return names.get(name, UNRESOLVED)
         case ast.Attribute(base, name) if (owner := resolve(base, names)) is not UNRESOLVED:

@@ -11,14 +11,14 @@ from gevent.event import Event
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.load.fleet.recording.observers import observing
-from swarmproof.records.histories.entry_values import digest_of, fields_of
-from swarmproof.records.histories.events import EventLog, RecordedEvent
+from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
+from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import read_faults
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
-from swarmproof.workloads.ledger.readers.read_writes import Write, writes_of
+from swarmproof.workloads.ledger.readers.read_writes import Write, first_changes, histories_of, writes_in
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 
 #: Faults wait this long plus `within`, and at most for half of the run time.
@@ -99,17 +99,11 @@ class Proof:
 
     def _prove_all(self, readers: list[Reader]) -> list[Reader]:
         """Returns those that need another attempt."""
-        edited: dict[str, dict[str, RecordedEvent]] = {}
         try:
-            origins = {one.origin for one in readers}
-            writes = writes_of(self._phase.run, origins, max_acknowledged=_CANDIDATES, edited=edited)
+            ledgers = histories_of(self._phase.run, {reader.origin for reader in readers}, _CANDIDATES)
         except HistoryError:  # the final read reports it
             return []
-        for name, events in edited.items():  # a script may only change entries that were there before
-            changes = (one for one in events.values() if one.value[1] is not None)
-            writes[name] = writes[name] or [
-                Write(one.value[0], None, one.status, one.call_ns, one.value[1]) for one in changes
-            ]
+        writes = {name: writes_in(ledger) or first_changes(ledger) for name, ledger in ledgers.items()}
         return [reader for reader in readers if not self._prove(reader, writes[reader.origin])]
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
@@ -150,14 +144,9 @@ class Proof:
         name = reader.ledger.name
         if write := next(filter(snapshot.has, writes), None):
             reader.is_proved, reader.usual_redirects = True, reader.trace.redirects
-            for one in writes:
-                shown = dict(fields_of(snapshot.field_values.get(one.key, snapshot.field_values.get(one.ref))))
-                same = (
-                    field
-                    for field, token in fields_of(one.values)
-                    if digest_of(shown.get(field, "")) == digest_of(token)
-                )
-                reader.proved_fields.update(same)
+            for written in writes:
+                shown = snapshot.field_values.get(written.key, snapshot.field_values.get(written.ref))
+                reader.proved_fields.update(name for name, _ in _digests(written.values) & _digests(shown))
             LedgerLog(self._log, name).proof(write.ref)
             self._phase.say(f"ledger {name}: the reader found an acknowledged write")
         return reader.is_proved
@@ -173,7 +162,10 @@ class Proof:
         at_ns = time.monotonic_ns()
         snapshot = reader.read(writes, until_found=True)
         if snapshot.rows <= MAX_SAMPLED_ROWS:
-            doubt = reader.trace.why_incomplete(reader.usual_redirects, is_list=True)
-            pages = 0 if doubt or reader.ledger.read is None else max(1, reader.trace.responses)
+            pages = reader.pages_read() if reader.ledger.read is not None else 0
             reader.samples.append(Sample(at_ns, snapshot.rows, frozenset(snapshot.first_rows), pages))
         return snapshot
+
+
+def _digests(values: Values | None) -> set[tuple[str, str]]:
+    return {(name, digest_of(token)) for name, token in fields_of(values)}

@@ -5,7 +5,7 @@ taken for a page, whatever its length, unless the reads contradict that or a fau
 """
 
 from collections.abc import Collection, Sequence
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
 from swarmproof.workloads.ledger.readers.read_writes import Write
@@ -17,6 +17,8 @@ MAX_SAMPLED_ROWS: Final = 1000
 _LAG_NS: Final = 1_000_000_000
 #: A reply can be in transit for this long when a fault takes effect.
 _AT_FAULT_NS: Final = 100_000_000
+#: Fewer rows can be sorted by chance.
+_ENOUGH_FOR_ORDER: Final = 6
 _ADVICE: Final = "make read= return every page, or use lookup=; if it does return all rows, add complete=True"
 
 
@@ -66,6 +68,8 @@ def why_truncated(
     if len(missing) == len(by_time) and rows == old_rows:
         return ""  # the application is back at an earlier state
     full = [sample for sample in samples if sample.rows == rows and sample.at_ns < by_time[-3:][0].at_ns]
+    if not full and _lacks_its_head(by_time, missing, order):
+        return ""
     has_shifted = any(write.is_in(sample.values) for sample in full for write in missing)
     is_sampled = rows <= MAX_SAMPLED_ROWS  # otherwise no read can show a loss at some later moment of a fault
     periods = [*((at_ns, at_ns) for at_ns in faults_ns), *(() if is_sampled else restarts)]
@@ -94,6 +98,15 @@ def _is_cut_at_fault(by_time: Sequence[Write], missing: Sequence[Write], periods
         for from_ns, to_ns in cuts
         for began_ns, ended_ns in periods
     )
+
+
+def _lacks_its_head(by_time: Sequence[Write], missing: Sequence[Write], order: Sequence[str]) -> bool:
+    """Return whether a list has the newest first, but lacks the last writes, with which a page would begin."""
+    by_value = {value: write for write in by_time for value in (write.ref, write.key)}
+    listed = [by_value[value] for value in order if value in by_value]
+    if len(listed) < _ENOUGH_FOR_ORDER or any(upper.at_ns < lower.sent_ns for upper, lower in pairwise(listed)):
+        return False
+    return listed[-1].at_ns < listed[0].sent_ns < missing[0].at_ns
 
 
 def _is_unordered(by_time: Sequence[Write], order: Sequence[str]) -> bool:

@@ -1,15 +1,25 @@
-"""Compares the successive final reads of one ledger. Entries may arrive late, but none may disappear."""
+"""Compares the successive reads of one ledger. A write or edit may arrive within its time, and none may disappear."""
 
 from collections import Counter, deque
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from itertools import islice
 from typing import Final
 
+from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
+from swarmproof.records.histories.ledgers import LateRead
+from swarmproof.records.histories.operations import OK
+from swarmproof.workloads.ledger.readers.read_writes import Expectations, Write, cooperatively
 from swarmproof.workloads.ledger.readers.reader import Snapshot
 
 #: A message shows the sizes of this many reads, up to the first that disagreed and the one after it.
 _SIZES_SHOWN: Final = 6
 #: A list that changes while it is read can skip about so many rows at each page boundary.
-SKIPPED_PER_PAGE: Final = 2
+_SKIPPED_PER_PAGE: Final = 2
+#: The clocks of workers on other machines are known only approximately.
+_SLACK_NS: Final = 100_000_000
+_MAX_WRITES_PER_READ: Final = 1000
+_MAX_READS: Final = 100
 
 
 class ReadSeries:
@@ -59,7 +69,7 @@ class ReadSeries:
         fewer |= {key for key, ref in snapshot.stored.items() if previous.stored.get(key, ref) != ref}
         absent = fewer - counts.keys()
         has_duplicates = counts.total() > len(counts)
-        if not is_paged or (len(absent) > SKIPPED_PER_PAGE * pages and not has_duplicates):
+        if not is_paged or (len(absent) > _SKIPPED_PER_PAGE * pages and not has_duplicates):
             self._note(absent, fewer - absent)
         elif is_changing:
             counts = Counter(counts.keys())
@@ -83,3 +93,76 @@ class ReadSeries:
         self.unsteady |= unsteady
         if vanished or unsteady:
             self._disagreed_at = self._disagreed_at or self.reads
+
+
+class ValueSeries:
+    """Compares the successive final reads with the expectations. An edit may arrive late, but may not disappear."""
+
+    def __init__(self, expected: Expectations, writes: Sequence[Write], *, with_deletions: bool) -> None:
+        kept = {one.key for one in writes if one.ref not in expected.deleted}  # an id can be used again
+        deleted = expected.deleted if with_deletions else ()
+        self._expected = expected
+        self._writes = [
+            one for one in writes if one.ref in expected.values or (one.ref in deleted and one.key not in kept)
+        ]
+        #: The entries that are not as expected in the latest read, and those that were in an earlier one.
+        self.behind: list[Write] = []
+        self.reverted: set[str] = set()
+        self._right: dict[str, Values | None] = {}
+        self._has_returned = False
+
+    def add(self, snapshot: Snapshot) -> None:
+        """Once a reverted entry is right again, the reads come from several copies, and `snapshot` gets the newest."""
+        self.behind = []
+        for write in cooperatively(self._writes):
+            key = write.key if write.key in snapshot.found else write.ref
+            values = snapshot.field_values.get(key)
+            if write.ref in self._expected.deleted:
+                is_right = not snapshot.has(write)
+            elif values is None:
+                continue
+            else:
+                possible = self._expected.values[write.ref]
+                is_right = all(digest_of(one) in possible[name] for name, one in fields_of(values) if name in possible)
+            if is_right:
+                self._has_returned |= write.ref in self.reverted
+                self._right[write.ref] = values
+            elif write.ref not in self._right:
+                self.behind.append(write)
+            else:
+                self.reverted.add(write.ref)
+                if not self._has_returned:
+                    self.behind.append(write)
+                elif (right := self._right[write.ref]) is not None:
+                    snapshot.field_values[key] = right
+                else:
+                    snapshot.found.pop(key, None)
+                    snapshot.field_values.pop(key, None)
+
+
+class Lateness:
+    """Finds the writes that a read lacked after `allowed_s`, and that a later one had. None allows any time."""
+
+    def __init__(self, allowed_s: float | None) -> None:
+        self._applies, self._allowed_ns = allowed_s is not None, _SLACK_NS + int((allowed_s or 0) * 1e9)
+        self._reads: list[tuple[int, list[Write]]] = []
+
+    def add(self, at_ns: int, missing: Iterable[Write], pages: int) -> None:
+        """Note a complete read of so many pages that began at `at_ns`."""
+        if not self._applies:
+            return
+        due = (write for write in missing if write.status == OK and write.at_ns + self._allowed_ns < at_ns)
+        overdue = list(islice(due, _MAX_WRITES_PER_READ))
+        if len(overdue) > _SKIPPED_PER_PAGE * (pages - 1):
+            if len(self._reads) == _MAX_READS:
+                del self._reads[::2]
+            self._reads.append((at_ns, overdue))
+
+    def findings(self, has_arrived: Callable[[Write], bool]) -> Sequence[LateRead]:
+        """Describe each read that lacked writes which arrived later. Those that never did are lost, not late."""
+        found = []
+        for at_ns, overdue in self._reads:
+            if late := list(filter(has_arrived, overdue)):
+                oldest = min(late, key=lambda write: write.at_ns)
+                found.append(LateRead(at_ns - self._allowed_ns, at_ns, len(late), oldest.ref, oldest.at_ns))
+        return found

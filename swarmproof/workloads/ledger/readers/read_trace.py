@@ -1,10 +1,15 @@
 """Signs, in the responses of one read, that an apparent loss or duplicate comes from the reader."""
 
+import json
 import re
 from collections.abc import Sequence, Set
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 from urllib.parse import urlsplit
+
+from swarmproof.workloads.resources.documents import leaves
+
+_MAX_PAGE_BYTES: Final = 4 << 20
 
 
 @dataclass
@@ -20,7 +25,7 @@ class Trace:
     _url: str = ""
     _body: bytes = b""
     _repeated_body: bytes = b""
-    last_bodies: tuple[bytes, bytes] = field(default=(b"", b""), init=False)
+    _previous_body: bytes = field(default=b"", init=False)
     first_path: str = field(default="", init=False)
 
     def add(self, response: Any, *, is_streamed: bool) -> None:
@@ -32,12 +37,13 @@ class Trace:
         is_numbered = len({re.sub(r"/\d+/?$", "/0", one) for one in (path, previous, self.first_path)}) == 1
         self.has_turned_page = response.url != self._url and (path == previous or is_numbered)
         self._url = response.url
-        if target := redirect_target(response):
-            self.redirects.add(target)
+        asked = urlsplit(response.history[0].url).path.rstrip("/") if response.history else ""
+        if asked.rpartition("/")[2] not in path:  # otherwise it is merely the canonical address
+            self.redirects.add(path.rstrip("/") or "/")
         body = b"" if is_streamed else response.content
         if body == self._body:
             self._repeated_body = max(self._repeated_body, body, key=len)
-        self.last_bodies, self._body = (self._body, body), body
+        self._previous_body, self._body = self._body, body
 
     def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> str:
         if unusual := self.redirects - usual_redirects:
@@ -55,10 +61,26 @@ class Trace:
             return "each page began with the last value of the page before; the reader must skip it"
         return ""
 
+    def end_of_list(self, response: Any, rows: int) -> tuple[str, bool, list[int]]:
+        """Return the header that announces more than `rows` values, whether the list is whole, and possible totals."""
+        if "next" in response.links:
+            return 'a Link header with rel="next"', False, []
+        total = response.headers.get("X-Total-Count") or response.headers.get("Content-Range", "").partition("/")[2]
+        total = int(total) if total.isdecimal() and len(total) < 20 else -1
+        length, members = _page(self._body)
+        numbers = [value for value in members.values() if type(value) is int]
+        if not self.has_turned_page:
+            return f"a total of {total}" if total > rows else "", total == rows, numbers
+        previous_length, previous_members = _page(self._previous_body)
+        has_ended = total == rows or not response.ok or length < previous_length
+        cursors = (name for name, value in previous_members.items() if value and type(value) in (str, int))
+        return "", has_ended or not all(map(members.get, cursors)), numbers
 
-def redirect_target(response: Any) -> str:
-    """Return the path that redirects led to, or "" if there were none or it is merely the canonical address."""
-    if not response.history:
-        return ""
-    asked, reached = (urlsplit(one.url).path.rstrip("/") for one in (response.history[0], response))
-    return "" if asked.rpartition("/")[2] in reached else reached or "/"
+
+def _page(body: bytes) -> tuple[int, dict[str, Any]]:
+    """Return the number of its rows (of its bytes, if it is not JSON), and its members by dotted path."""
+    try:
+        members = dict(leaves({"": json.loads(body[:_MAX_PAGE_BYTES])}))
+    except (ValueError, RecursionError):
+        return len(body), {}
+    return max((len(value) for value in members.values() if isinstance(value, list)), default=0), members

@@ -1,20 +1,25 @@
-"""The recorded writes that a reader has to look for."""
+"""What a reader has to look for: the recorded writes, and what changes and deletions have made of them."""
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Set
-from typing import Any, Final, NamedTuple, TypeVar
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple, TypeVar
 
 import gevent
 
-from swarmproof.records.histories.entry_values import Values
+from swarmproof.judge.run_events import with_models
+from swarmproof.records.histories.entry_values import Values, fields_of
 from swarmproof.records.histories.events import RecordedEvent, read_events
-from swarmproof.records.histories.ledgers import CHANGE, DELETE, DETAIL, DIVERTED, LEDGER, UNOBSERVED, WRITE, ref_and_id
-from swarmproof.records.histories.operations import INFO, OK
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, DETAIL, DIVERTED, LEDGER, SAW, WRITE
+from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.workloads.ledger.checking.entries import Entries, Entry
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, ledgers_in
 
 T = TypeVar("T")
 
+_STATUSES: Final = {ACKNOWLEDGED: OK, INDETERMINATE: INFO, REFUSED: FAIL}
 _ITEMS_PER_TURN: Final = 200
 #: A generated ref, and its part that is the same for all writes of one ledger in one process.
 REF_PREFIX: Final = re.compile(r"r[0-9a-f]{12}")
@@ -46,65 +51,41 @@ def cooperatively(items: Iterable[T]) -> Iterator[T]:
             gevent.sleep(1e-6)  # sleep(0) would not poll the sockets
 
 
-def writes_of(
-    run: RunDirectory,
-    ledgers: Set[str],
-    *,
-    max_acknowledged: int | None = None,
-    edited: dict[str, dict[str, RecordedEvent]] | None = None,
-) -> dict[str, list[Write]]:
-    """By ledger. `edited` receives, by ledger and key, the first change or deletion. Errors: HistoryError."""
-    collector = WriteCollector(ledgers, max_acknowledged, edited)
-    for event in cooperatively(read_events(run)):
-        if not collector.acknowledged:
-            break
-        collector.add(event)
-    return collector.writes()
+def histories_of(run: RunDirectory, names: Set[str], max_acknowledged: int | None = None) -> dict[str, LedgerHistory]:
+    """Return these ledgers as the judge reads them, or only their first writes and edits. Errors: HistoryError."""
+    acknowledged = dict.fromkeys(names, 0)
+
+    def events() -> Iterator[RecordedEvent]:
+        for event in cooperatively(read_events(run)):
+            if event.model != LEDGER or (name := event.key or "") not in names:
+                continue
+            if max_acknowledged is None or event.what == DETAIL:
+                yield event
+            elif event.what in (WRITE, CHANGE, DELETE) and acknowledged[name] < max_acknowledged:
+                yield event
+                acknowledged[name] += event.what == WRITE and event.status == OK
+                if min(acknowledged.values()) == max_acknowledged:
+                    return
+
+    return {name: LedgerHistory() for name in names} | ledgers_in(event for _, event in with_models(events(), {}))
 
 
-class WriteCollector:
-    """Takes the events of a run one by one. The arguments are those of `writes_of`."""
+def writes_in(ledger: LedgerHistory) -> list[Write]:
+    """A retried write may have got several ids. The further ones are read too, but need not exist."""
+    rows, writes = ledger.writes, []
+    for row, ref in enumerate(cooperatively(rows.refs)):
+        status, sent_ns = _STATUSES[rows.outcomes[row]], rows.call_ns[row]
+        at_ns = sent_ns if status == INFO else rows.return_ns[row]
+        if rows.causes.get(ref) == DIVERTED:  # the judge may require it after the read
+            status, at_ns = OK, rows.waited_until_ns[ref]
+        writes.append(Write(ref, rows.ids[row], status, at_ns, rows.field_values.get(row), sent_ns))
+    return writes + [writes[row]._replace(server_id=further, status=INFO) for row, further in rows.further_ids]
 
-    def __init__(
-        self, ledgers: Set[str], max_acknowledged: int | None, edited: dict[str, dict[str, RecordedEvent]] | None
-    ) -> None:
-        self._max_acknowledged, self._edited = max_acknowledged, edited
-        self._writes: dict[str, list[Write]] = {name: [] for name in ledgers}
-        self._ids: dict[str, dict[str, list[str]]] = {name: {} for name in ledgers}
-        #: By ref, what a later note has changed.
-        self._revised: dict[str, dict[str, Any]] = {}
-        #: Of the ledgers that need more.
-        self.acknowledged = dict.fromkeys(ledgers, 0)
-        #: The ledgers that have a change or a deletion.
-        self.with_edits: set[str] = set()
 
-    def add(self, event: RecordedEvent) -> None:
-        if event.model != LEDGER or (name := event.key or "") not in self._writes:
-            return
-        if event.what == DETAIL:
-            ref, server_id = ref_and_id(event)
-            if server_id is not None:
-                self._ids[name].setdefault(ref, []).append(server_id)
-            if UNOBSERVED in event.value[3:]:
-                self._revised[ref] = {"status": INFO}
-            elif DIVERTED in event.value[3:]:  # the judge may require it
-                self._revised[ref] = {"status": OK, "at_ns": event.call_ns}
-        elif event.what in (CHANGE, DELETE):
-            self.with_edits.add(name)
-            if self._edited is not None:
-                self._edited.setdefault(name, {}).setdefault(event.value[0], event)
-        elif event.what == WRITE and name in self.acknowledged:
-            values = None if isinstance(event.value, str) else next(iter(event.value[3:]), None)
-            at_ns = event.return_ns or event.call_ns
-            self._writes[name].append(Write(*ref_and_id(event), event.status, at_ns, values, event.call_ns))
-            self.acknowledged[name] += event.status == OK
-            if self.acknowledged[name] == self._max_acknowledged:
-                del self.acknowledged[name]
-
-    def writes(self) -> dict[str, list[Write]]:
-        for some in self._writes.values() if self._revised else ():
-            some[:] = [write._replace(**self._revised.get(write.ref, {})) for write in some]
-        return {name: list(_with_ids(some, self._ids[name])) for name, some in self._writes.items()}
+def first_changes(ledger: LedgerHistory) -> list[Write]:
+    """They stand for the writes of a script that only changes entries which were there before."""
+    first = {step.key: step for step in reversed(ledger.steps)}.values()
+    return [Write(step.key, None, _STATUSES[step.outcome], step.call_ns, step.values) for step in first if step.values]
 
 
 def own_prefixes(writes: Mapping[str, list[Write]]) -> dict[str, set[str]]:
@@ -117,12 +98,40 @@ def own_prefixes(writes: Mapping[str, list[Write]]) -> dict[str, set[str]]:
     return {name: {prefix for prefix in prefixes if users[prefix] == 1} for name, prefixes in used.items()}
 
 
-def _with_ids(writes: list[Write], ids: dict[str, list[str]]) -> Iterator[Write]:
-    """A retried write may have got several ids. The further ones are read too, but need not exist."""
-    for write in writes:
-        if write.ref not in ids:
-            yield write
-            continue
-        first, *further = dict.fromkeys(one for one in (write.server_id, *ids[write.ref]) if one is not None)
-        yield write._replace(server_id=first)
-        yield from (write._replace(server_id=one, status=INFO) for one in further)
+@dataclass
+class Expectations:
+    """What polling waits for after the edits: by ref, or by the key of an entry that this test did not write."""
+
+    #: The entries that may be absent, and those that must be.
+    optional: set[str] = field(default_factory=set)
+    deleted: set[str] = field(default_factory=set)
+    values: dict[str, dict[str, set[str]]] = field(default_factory=dict)
+    fields: set[str] = field(default_factory=set)
+    adopted: list[Write] = field(default_factory=list)
+
+    @classmethod
+    def of(cls, ledger: LedgerHistory, *, has_values: bool) -> "Expectations":
+        expected = cls()
+        if has_values or any(step.kind != SAW for step in ledger.steps):
+            for entry in cooperatively(Entries(ledger)):
+                expected._add(entry)
+        return expected
+
+    def _add(self, entry: Entry) -> None:
+        edits = [step for step in entry.steps if step.kind != SAW]
+        self.fields.update(name for step in edits for name, _ in fields_of(step.values))
+        if entry.row is None and edits:
+            is_there = any(step.kind == CHANGE and step.outcome == ACKNOWLEDGED for step in edits)
+            self.adopted.append(Write(entry.key, None, OK if is_there else INFO, edits[0].call_ns))
+        if entry.deletions():
+            self.optional.add(entry.key)
+        if entry.final_deletion():
+            self.deleted.add(entry.key)
+        elif possible := entry.possible_values():
+            self.values[entry.key] = possible
+
+    def applied_to(self, writes: Sequence[Write]) -> Sequence[Write]:
+        """Return the writes to look for. Only those with status OK must exist."""
+        if not (self.optional or self.adopted):
+            return writes
+        return [one._replace(status=INFO) if one.ref in self.optional else one for one in (*writes, *self.adopted)]

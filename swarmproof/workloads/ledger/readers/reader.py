@@ -19,7 +19,6 @@ from swarmproof.records.histories.entry_values import Values, selected
 from swarmproof.records.histories.ledgers import as_text
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
-from swarmproof.workloads.ledger.readers.list_end import end_of_list
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import (
     STALL_S,
@@ -86,8 +85,11 @@ class Reader:
 
     def __init__(self, ledger: "Ledger", environment: Any) -> None:
         self.ledger = origin = ledger
+        #: The time that the ledgers before it have for their work.
+        self.lead_s = 0.0
         while origin.follows is not None:
             origin = origin.follows
+            self.lead_s += origin.within_s or 0
         #: The ledger that has the writes.
         self.origin = origin.name
         self.is_proved = False
@@ -157,10 +159,16 @@ class Reader:
                     snapshot.first_rows.append(value)
                 elif until_found and (snapshot.found or not wanted):
                     return snapshot
-            if not until_found:
-                end = end_of_list(client.last_response, self.trace, snapshot.rows)
+            if not until_found and client.last_response is not None:
+                end = self.trace.end_of_list(client.last_response, snapshot.rows)
                 snapshot.next_page, snapshot.is_whole, snapshot.numbers = end
         return snapshot
+
+    def pages_read(self) -> int:
+        """Return the number of pages of the latest read, or 0 if its responses suggest that it is incomplete."""
+        is_list = self.ledger.read is not None
+        pages = max(1, self.trace.responses) if is_list else 1
+        return 0 if self.trace.why_incomplete(self.usual_redirects, is_list=is_list) else pages
 
     def _advance(self, share: float) -> None:
         self._progress.restart()

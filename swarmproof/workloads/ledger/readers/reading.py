@@ -15,13 +15,18 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run.faults import NETWORK_KINDS, read_faults
-from swarmproof.workloads.ledger.readers.expectations import Expectations, ValueSeries, writes_and_expectations
-from swarmproof.workloads.ledger.readers.lateness import Lateness
 from swarmproof.workloads.ledger.readers.proof import Proof, why_unproved
 from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import why_truncated
-from swarmproof.workloads.ledger.readers.read_series import ReadSeries
-from swarmproof.workloads.ledger.readers.read_writes import GENERATED_REF, Write, own_prefixes
+from swarmproof.workloads.ledger.readers.read_series import Lateness, ReadSeries, ValueSeries
+from swarmproof.workloads.ledger.readers.read_writes import (
+    GENERATED_REF,
+    Expectations,
+    Write,
+    histories_of,
+    own_prefixes,
+    writes_in,
+)
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 from swarmproof.workloads.resources.routes import matches, shape_of
@@ -84,7 +89,7 @@ class FinalRead:
         self._missing = 0
         self._series = ReadSeries()
         self._values = ValueSeries(self._edits, self._writes, with_deletions=not parent or reader.ledger.has_values)
-        self._lateness = Lateness(reader.ledger)
+        self._lateness = Lateness(None if reader.ledger.within_s is None else self._within_s + reader.lead_s)
         for sample in (one for one in reader.samples if one.pages):
             self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
         #: The keys that some read lacked, and how many reads in a row have had the present result.
@@ -150,8 +155,7 @@ class FinalRead:
         is_list = reader.ledger.read is not None
         if not is_list:
             self._lacked.update(write.key for write in self._writes if not snapshot.has(write))
-        if not reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
-            pages = max(1, reader.trace.responses) if is_list else 1
+        if pages := reader.pages_read():
             snapshot = self._series.add(snapshot, pages)
             self._values.add(snapshot)
             if is_list or not self.error:  # after a failed read, some lookups are older
@@ -400,16 +404,16 @@ class LedgerFinalReader(FinalReader):
             for fault in faults
             if fault.effect_ns is not None and fault.kind not in NETWORK_KINDS
         ]
-        origins = {reader.origin for reader in self._readers.values()}
-        with_values = {name for name in origins if self.ledgers[name].has_values}
-        writes, expected = writes_and_expectations(run, origins, with_values)
+        histories = histories_of(run, {reader.origin for reader in self._readers.values()})
+        writes = {name: writes_in(history) for name, history in histories.items()}
+        expected = {name: Expectations.of(histories[name], has_values=self.ledgers[name].has_values) for name in writes}
         reads: dict[str, FinalRead] = {}
         prefixes = own_prefixes(writes)
         for name, reader in self._readers.items():
             reader.prefixes = prefixes[reader.origin]
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
             reads[name] = FinalRead(
-                reader, writes[reader.origin], parent, faults_ns, expected.get(reader.origin), restarts=restarts
+                reader, writes[reader.origin], parent, faults_ns, expected[reader.origin], restarts=restarts
             )
         return reads
 
