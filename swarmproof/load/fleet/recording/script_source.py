@@ -40,7 +40,7 @@ def _bodies(file: str) -> dict[tuple[str, int], list[ast.AST]]:
             if isinstance(node, ast.Lambda):
                 bodies["<lambda>", node.lineno].append(ast.copy_location(ast.Return(node.body), node))
             elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-                bodies[node.name, (node.decorator_list or [node])[0].lineno] += node.body
+                bodies[node.name, (node.decorator_list[0] if node.decorator_list else node).lineno] += node.body
     return bodies
 
 
