@@ -128,7 +128,7 @@ class FastHttpSession(SessionState):
         status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
         for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.
         """
-        is_wanted = LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING)
+        is_wanted = LISTENERS and (method not in READING or INTERCEPTORS or OBSERVERS)
         if is_wanted and (INTERCEPTORS or (catch_response and wants_decision(method, name or url))):  # noqa: SIM102
             if not others.pop(_OBSERVED, False):
                 given = dict(

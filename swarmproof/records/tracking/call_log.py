@@ -49,7 +49,7 @@ OBSERVERS: Final[dict[Any, Any]] = {}
 WATCHED: Final[dict[Any, None]] = {}
 #: By `request_key`, the frequent requests outside blocks: how many were only counted since the last was examined.
 SKIPPED: Final[dict[str, int]] = {}
-MAX_SKIPPED: Final = 200
+MAX_SKIPPED: Final = 1000
 
 
 @functools.lru_cache(1024)
