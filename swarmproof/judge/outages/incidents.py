@@ -14,8 +14,8 @@ from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.outages.availability import HANGS_S, Availability, count_of
-from swarmproof.judge.outages.detection import RELAPSE_S
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, count_of
+from swarmproof.judge.outages.detection import MISSING_REQUESTS, RELAPSE_S
 from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
@@ -301,18 +301,24 @@ def _given_up(name: str, line: Availability, demand: Demand) -> Iterator[Inciden
 
 
 def _merge_into(found: list[Incident], incident: Incident) -> bool:
-    """Widen the upper bounds of an outage that nearly contains this incident, and return whether there is one."""
+    """Widen an outage that nearly contains this incident, and return whether there is one."""
     for place, other in enumerate(found):
         # One that ended shows more than one that did not.
         if other.has_ended >= incident.has_ended and incident.lies_within(other.begin_s, other.end_s, HANGS_S):
             begin_s, end_s = min(other.begin_s, incident.first_s), max(other.end_s, incident.last_s)
-            if incident.has_ended and not any(
-                incident.lies_within(wider.begin_s, wider.end_s, 0) for wider in found[place:]
-            ):
-                found[place] = replace(other, begin_s=begin_s, end_s=end_s)
+            is_inside = any(incident.lies_within(wider.begin_s, wider.end_s, 0) for wider in found[place:])
+            # Hangs that ended together were one, which began with the first wait of any name.
+            is_same = incident.symptom == other.symptom == HUNG and abs(incident.last_s - other.last_s) < GAP_S
+            first_s = min(other.first_s, incident.first_s) if is_same and not incident.is_suspicion else other.first_s
+            if incident.has_ended and (is_same or not is_inside):
+                found[place] = replace(other, begin_s=begin_s, end_s=end_s, first_s=first_s)
             return True
     return False
 
 
 def _accounts_for(outage: Incident, gap: Gap) -> bool:
+    """Whether an outage covers a gap, or so much of it that the rest is an ordinary pause of the name."""
+    covered = (min(outage.end_s, gap.before) - max(outage.begin_s, gap.after + 1)) / (gap.before - gap.after - 1)
+    if not gap.is_final and covered > 0 and gap.missing * (1 - covered) < MISSING_REQUESTS <= gap.missing:
+        return True
     return outage.begin_s <= gap.after + RELAPSE_S and outage.end_s >= gap.before - RELAPSE_S

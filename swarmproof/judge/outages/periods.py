@@ -162,7 +162,8 @@ def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> li
     witnesses = heapq.nlargest(_MAX_WITNESSES, ended, key=lambda other: (other.at_least_s, -other.length_s))
     found = []
     for outage in outages:
-        shared = [other for other in witnesses if outage.lies_within(other.begin_s - GAP_S, other.end_s, 0)]
+        late_s = GAP_S * (outage.symptom == HUNG and outage.has_ended)  # held requests are answered one by one
+        shared = [other for other in witnesses if outage.lies_within(other.begin_s - GAP_S, other.end_s + late_s, 0)]
         if (
             not shared
             or outage.symptom == STALLED
@@ -172,7 +173,7 @@ def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> li
             continue
         shared += [outage] * outage.has_ended
         begin_s = min(outage.first_s, max(other.begin_s for other in (outage, *shared)))
-        end_s = min(other.end_s for other in shared)
+        end_s = max(outage.last_s, min(other.end_s for other in shared))
         alike = [outage, *(other for other in shared if other.lies_within(begin_s - GAP_S, end_s, 0))]
         first_s, last_s = max(begin_s, min(other.first_s for other in alike)), max(other.last_s for other in alike)
         found.append(replace(outage, begin_s=begin_s, end_s=end_s, first_s=first_s, last_s=last_s, has_ended=True))
