@@ -276,8 +276,10 @@ class Write:
     def _unseen_client(self, block: Block) -> str:
         """Return a client that has left only indirect signs, and may have made the write."""
         usual = self.usual
-        if (package := native_http_client()) and usual.evidence < 2 and not self._shows_its_client(block):
-            return package
+        if package := native_http_client():
+            if usual.evidence < 2 and not self._shows_its_client(block):
+                return package
+            self._writer.warn(f"requests of {package} cannot be seen; if one fails in a block, call ref.unknown()")
         if block.attempts or usual.evidence:  # a block that does less than usual is indeterminate anyway
             return ""
         if block.has_connected and not block.has_sent and not usual.has_acknowledged:
