@@ -1,0 +1,88 @@
+"""CPU time of every client row, as a multiple of that in another checkout. Linux only.
+
+    python -m benchmarks.against ../released        that checkout needs its `make setup`
+
+Both versions run their benchmark at the same time on the same core, so a change of the machine's speed affects both.
+Give this checkout to see the remaining noise. Exit code 1 if a row is more than 5% slower.
+"""
+
+import argparse
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from statistics import median
+from typing import Final
+
+from benchmarks import compare
+from benchmarks.http_traffic import traffic
+
+ROOT: Final = Path(__file__).resolve().parents[1]
+MAX_RATIO: Final = 1.05
+
+# Released benchmarks have no common machine-readable output, but they all log a round in this form.
+_COST: Final = re.compile(r"swarmproof: ([\d.]+) µs")
+_PROTOCOL: Final = """import sys
+from benchmarks.compare import run_client, target
+with target(sys.argv[1]) as port:
+    print("swarmproof:", run_client([sys.argv[2], str(port), *sys.argv[3:]])["cpu_us"], "µs")"""
+_STREAMS: Final = """import sys
+from benchmarks.cores import FIRST, on_cores
+from benchmarks.streams import measure
+with on_cores(FIRST):
+    print("swarmproof:", measure("swarmproof", 500, 4_000, int(sys.argv[1])).us_per_event, "µs")"""
+
+
+def rows(seconds: int) -> dict[str, list[str]]:
+    """Return the interpreter's arguments for each row."""
+    commands = {}
+    for row in compare.ROWS:
+        if not row.client.startswith("stock"):
+            options = [f"--depth={row.depth}", f"--seconds={seconds}", *(["--engine"] if row.engine else [])]
+            commands[row.name] = ["-c", _PROTOCOL, row.target, row.client, *options]
+    once = ["--tools=swarmproof", "--rounds=1", f"--seconds={seconds}"]
+    for name, requests in traffic.ROWS.items():
+        commands[requests.title] = ["-m", "benchmarks.http_traffic", f"--rows={name}", *once]
+    commands["gRPC"] = ["-m", "benchmarks.grpc_calls", *once]
+    commands["event streams"] = ["-c", _STREAMS, str(seconds)]
+    return commands
+
+
+def cpu_us(arguments: list[str], checkout: Path) -> float:
+    """Measure one row with the code and the benchmark of a checkout."""
+    command = [str(checkout / ".venv/bin/python"), *arguments]
+    done = subprocess.run(command, cwd=checkout, capture_output=True, text=True, check=False)
+    if done.returncode or not (cost := _COST.search(done.stdout + done.stderr)):
+        sys.exit(f"the benchmark failed in {checkout}:\n{done.stderr[-2000:]}")
+    return float(cost[1])
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("checkout", type=Path)
+    parser.add_argument("--only", type=re.compile, default="", help="a regular expression for the names of rows")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=4)
+    options = parser.parse_args()
+    chosen = {name: arguments for name, arguments in rows(options.seconds).items() if options.only.search(name)}
+    if not chosen:
+        parser.error("--only matches no row")
+    if not (options.checkout / ".venv").is_dir():
+        parser.error(f"run `make setup` in {options.checkout}")
+    print("| row | ratio of CPU | range |\n|---|---|---|")
+    worst = 0.0
+    with ThreadPoolExecutor(2) as pool:
+        for name, arguments in chosen.items():
+            ratios = []
+            for _ in range(options.rounds):
+                theirs, ours = pool.map(partial(cpu_us, arguments), (options.checkout.resolve(), ROOT))
+                ratios.append(ours / theirs)
+            worst = max(worst, median(ratios))
+            print(f"| {name} | {median(ratios):.2f} | {min(ratios):.2f} to {max(ratios):.2f} |", flush=True)
+    sys.exit(worst > MAX_RATIO)
+
+
+if __name__ == "__main__":
+    main()
