@@ -108,6 +108,7 @@ MOVED = {
     "swarmproof.judge.checks.thresholds": "swarmproof.judge.checks.performance.thresholds",
     "swarmproof.judge.checks.values": "swarmproof.judge.checks.consistency.values",
     "swarmproof.judge.checks.write_liveness": "swarmproof.compat.aliases.write_liveness",
+    "swarmproof.judge.counterexamples.sessions": "swarmproof.judge.counterexamples.explain",
     "swarmproof.judge.durability": "swarmproof.judge.checks.consistency.durability",
     "swarmproof.judge.explain": "swarmproof.judge.counterexamples.explain",
     "swarmproof.judge.faulting": "swarmproof.judge.checks.availability.faults",

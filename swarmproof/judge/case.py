@@ -23,7 +23,7 @@ from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import RECOVERY_BOUND_S, Impact, impacts_of, incidents_of, unplanned
 from swarmproof.judge.outages.periods import Incident
 from swarmproof.judge.read_back import ReadBack
-from swarmproof.judge.run_events import RunEvents, no_events, run_events
+from swarmproof.judge.run_events import RunEvents, gathered, run_events
 from swarmproof.judge.verdict import Check, Examined, plural
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.histories.history import user_operations
@@ -49,11 +49,6 @@ from swarmproof.records.workloads import is_declared
 def clock_errors_ns(run: RunDirectory) -> dict[str, int]:
     """Return, for each process on another machine, the largest error of its times on the master's clock."""
     return {process: clock.error_ns for process, clock in read_clocks(run).items() if clock.error_ns > 0}
-
-
-def unsalvaged_workers(facts: Any) -> list[str]:
-    """Return the workers that died with operations that are in no history. `facts` is the parsed run.json."""
-    return list(RunInfo.from_json(facts).load.unsalvaged_workers) if isinstance(facts, dict) else []
 
 
 @dataclass(slots=True)
@@ -86,7 +81,7 @@ class Case:
         self.run = run
         self.history = history
         #: The history of the workloads other than keys, such as queues, transactions and ledgers.
-        self.events = events or no_events()
+        self.events = events or gathered(())
         self.faults = faults or []
         self.fault_periods = [FaultPeriod.of(fault) for fault in self.faults if fault.took_effect]
         self.hit_members = {name for fault in self.faults if fault.took_effect for name in fault.members}
@@ -106,7 +101,7 @@ class Case:
         #: The claim that applies to single keys.
         self.claim: Claim = claim_in(self.claims)
         #: Workers that died with operations that are in no history.
-        self.unsalvaged_workers = unsalvaged_workers(self.facts) if unsalvaged is None else unsalvaged
+        self.unsalvaged_workers = list(self.info.load.unsalvaged_workers) if unsalvaged is None else unsalvaged
         #: By the name of each damaged file or folder of the run, what is wrong with it.
         self.damage = run.damage if isinstance(run, SalvagedRun) else dict(self.info.damaged_files)
         #: How many operations an earlier check counted; only read for a run without a list of its files.
@@ -196,7 +191,7 @@ class Case:
     @cached_property
     def lost(self) -> dict[int, tuple[Ints, int]]:
         """Per key the acknowledged writes that a final read lacks, and the last such read."""
-        return lost_writes(self.history, self.linearizability.lineage, self.late_replicas[1])
+        return lost_writes(self.history, self.linearizability.lineage, self.read_back.outdated)
 
     @cached_property
     def impacts(self) -> list[Impact]:
@@ -280,11 +275,6 @@ class Case:
     def node_names(self) -> NodeNames:
         """The plan's names for the node numbers in the history."""
         return NodeNames(self.facts, self.run)
-
-    @property
-    def late_replicas(self) -> tuple[list[str], list[int]]:
-        """The replicas that had not caught up before the final reads, and the nodes that may answer from them."""
-        return self.read_back.late, self.read_back.outdated
 
     @cached_property
     def stale(self) -> StaleReads:

@@ -1,11 +1,12 @@
 """What a store can be said to promise, and which checks establish it.
 
-`ESTABLISHED_BY` is the only source for both: plans and `swarmproof check` accept the claims that it lists, and a
+`WorkloadSpec.claims` is the only source for both: plans and `swarmproof check` accept the claims that it lists, and a
 verdict calls a claim kept only if all its checks are valid and examined operations of the users.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Any, Final, Literal, get_args
 
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
@@ -33,29 +34,13 @@ DURABLE: Final[dict[str, tuple[str, ...]]] = {NO_LOST_WRITES: (_DURABILITY,)}
 ISOLATED: Final[dict[str, tuple[str, ...]]] = dict.fromkeys((SERIALIZABLE, *LEVELS), ("isolation",))
 
 
-class _ClaimsByWorkload(Mapping[str, Mapping[str, tuple[str, ...]]]):
-    """Lazy, because descriptors import this module."""
-
-    def __getitem__(self, workload: str) -> Mapping[str, tuple[str, ...]]:
-        return installed()[workload].claims
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(installed())
-
-    def __len__(self) -> int:
-        return len(installed())
-
-
-#: Workload -> claim -> the checks that establish it. The first claim of each workload is its default.
-ESTABLISHED_BY: Final = _ClaimsByWorkload()
-
 #: The check that a verdict gets when no other check examined a claim.
 NAME: Final = "claim"
 
 
 def known_claims() -> tuple[str, ...]:
     """The claims of all installed workloads."""
-    return tuple(dict.fromkeys((*CLAIMS, *LEVELS, *(claim for claims in ESTABLISHED_BY.values() for claim in claims))))
+    return tuple(dict.fromkeys(chain(CLAIMS, LEVELS, *(spec.claims for spec in installed().values()))))
 
 
 def claim_in(value: object) -> Claim:
@@ -72,13 +57,13 @@ def stated_in(facts: Mapping[str, Any]) -> str | None:
 
 def claim_for(workload: str, stated: str | None) -> str:
     """What a workload is judged by: the stated claim if it can be checked there, else the default."""
-    possible = ESTABLISHED_BY[workload]
+    possible = installed()[workload].claims
     return stated if stated is not None and stated in possible else next(iter(possible))
 
 
 def why_uncheckable(claim: str | None, workloads: Collection[str]) -> str:
     """Why no check of these workloads can establish the claim; "" when one can, or nothing is claimed."""
-    possible = dict.fromkeys(one for workload in workloads for one in ESTABLISHED_BY.get(workload, ()))
+    possible = dict.fromkeys(one for name in workloads if name in installed() for one in installed()[name].claims)
     if claim is None or claim in possible:
         return ""
     if not possible:
@@ -93,11 +78,11 @@ def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> 
     verdict = Verdict([], claims=stated if stated in (SEQUENTIAL, NO_LOST_WRITES) else "")
     unexamined = [why] if (why := why_uncheckable(stated, by_workload)) else []
     for workload, answers in by_workload.items():
-        if workload not in ESTABLISHED_BY:  # not installed: its only check is UNKNOWN
+        if workload not in installed():  # not installed: its only check is UNKNOWN
             verdict.checks += answers
             continue
         claim = claim_for(workload, stated)
-        needed = tuple(one for name in ESTABLISHED_BY[workload][claim] for one in _names_for(name, answers))
+        needed = tuple(one for name in installed()[workload].claims[claim] for one in _names_for(name, answers))
         checks = [as_claimed(_with_evidence(check), claim, workload) for check in answers]
         found = [check for check in checks if check.name in needed and check.verdict != NOT_APPLICABLE]
         answer = Verdict(found).verdict
@@ -126,7 +111,7 @@ def _with_evidence(check: Check) -> Check:
 
 def as_claimed(check: Check, claim: str, workload: str = KEYS) -> Check:
     """The check as it counts: one that fails beyond what was claimed is only reported. A lost write always counts."""
-    table = ESTABLISHED_BY[workload]
+    table = installed()[workload].claims
     of_another_claim = check.name not in table[claim] and any(check.name in names for names in table.values())
     if not of_another_claim or check.name == _DURABILITY or check.verdict not in (INVALID, UNKNOWN):
         return check

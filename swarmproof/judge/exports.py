@@ -14,8 +14,9 @@ from swarmproof.judge.claims import KEYS, LINEARIZABLE, claim_in, stated_in
 from swarmproof.judge.foreign import own
 from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import checks_of_run, verdict_of
-from swarmproof.judge.run_events import as_judged, as_line, gathered
+from swarmproof.judge.run_events import as_line, gathered, with_models
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
+from swarmproof.records.histories.events import read_event_fields
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
 from swarmproof.records.histories.ledgers import LEDGER
@@ -64,8 +65,8 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
     if case.unsalvaged_workers:
         write_gap(case.unsalvaged_workers, file)
     count = write_jsonl(_as_judged(case, operations, attempts=not is_earlier or case.claim != LINEARIZABLE), file)
-    for recorded, event in as_judged(run, case.clock_errors_ns):
-        _write_line(as_line(event, recorded.model), file)
+    for model, event in with_models(read_event_fields(run), case.clock_errors_ns):
+        _write_line(as_line(event, model), file)
         count += 1
     return count
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from swarmproof.core.registry import PluginError
 from swarmproof.judge.checker import NIL, Checker, Recording, checker_of, usable_checkers
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, stated_in, why_uncheckable
+from swarmproof.judge.claims import KEYS, stated_in, why_uncheckable
 from swarmproof.judge.exports import judge_export
 from swarmproof.judge.foreign import registers
 from swarmproof.judge.foreign.events import READS, WRITES, Event
@@ -19,7 +19,7 @@ from swarmproof.judge.judging import judge_operations
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records.histories.operations import OPS, HistoryError
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.records.workloads import SPECS
+from swarmproof.records.workloads import SPECS, installed
 
 #: So many operations tell what a history is about.
 _TELLING: Final = 1000
@@ -36,13 +36,11 @@ def judge_file(
     Raises HistoryError if the file cannot be read, is not a history, or does not fit these options.
     """
     started = time.monotonic()
-    verdict = None
     with suppress(MemoryError):  # leaving the block frees the memory that the message needs
         verdict = _judge_file(Path(path), model, initial, claims)
-    if verdict is None:
-        raise HistoryError(f"{path}: the history does not fit into memory: split it by key, or allow more memory")
-    verdict.judged_in_s = time.monotonic() - started
-    return verdict
+        verdict.judged_in_s = time.monotonic() - started
+        return verdict
+    raise HistoryError(f"{path}: the history does not fit into memory: split it by key, or allow more memory")
 
 
 def _judge_file(path: Path, model: str | None, initial: str | None, claims: str | None) -> Verdict:
@@ -54,23 +52,22 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
         )
     header = header_of(path) if found is OWN else None
     if header is None:
-        verdict = _judge_history(path, found, model, initial, claims)
+        return _judge_history(path, found, model, initial, claims)
+    info = RunInfo.from_json(header)
+    if initial in (None, *NIL) and (model is None or (model,) == info.workloads):
+        verdict = judge_export(path, header, claims)
     else:
-        if initial not in (None, *NIL) or (model is not None and (model,) != RunInfo.from_json(header).workloads):
-            verdict = _judge_history(path, found, model, initial, claims or stated_in(header))
-            damage = RunInfo.from_json(header).damaged_files
-            verdict.checks = [with_damaged_history(check, damage) for check in verdict.checks]
-            verdict.omissions.append("the run's own checks and its lagging nodes: --model or --initial was given")
-        else:
-            verdict = judge_export(path, header, claims)
-        _refuse_uncheckable(path, claims, [one.workload for one in verdict.claimed])
+        verdict = _judge_history(path, found, model, initial, claims or stated_in(header))
+        verdict.checks = [with_damaged_history(check, info.damaged_files) for check in verdict.checks]
+        verdict.omissions.append("the run's own checks and its lagging nodes: --model or --initial was given")
+    _refuse_uncheckable(path, claims, [one.workload for one in verdict.claimed])
     return verdict
 
 
 def _judge_history(path: Path, found: Format, model: str | None, initial: str | None, claims: str | None) -> Verdict:
     line = first_of_own(path) if found is OWN else {}
     # An export's workload is never guessed, even if it is not installed: another checker could find it valid.
-    if model is None and isinstance(named := line.get("model"), str) and (named in ESTABLISHED_BY or header_of(path)):
+    if model is None and isinstance(named := line.get("model"), str) and (named in installed() or header_of(path)):
         model = named
     if found is OWN and model in (None, KEYS) and line.get("op", OPS[0]) in OPS:  # whoever reads it says what is wrong
         _refuse_uncheckable(path, claims, [KEYS])
@@ -84,13 +81,9 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
         names = ", ".join(sorted({event.what for event in first}))
         raise HistoryError(f"{path}: no model has the operations {names or '(none)'}; name one with --model")
     try:
-        SPECS.get(about)
-    except PluginError as error:
-        raise HistoryError(f"{path}: {error}") from error
-    if about not in ESTABLISHED_BY:
-        raise HistoryError(f"{path}: there is no model {about}; there are {', '.join(ESTABLISHED_BY)}")
-    _refuse_uncheckable(path, claims, [about])
-    try:
+        if SPECS.get(about) is None:
+            raise HistoryError(f"{path}: there is no model {about}; there are {', '.join(installed())}")
+        _refuse_uncheckable(path, claims, [about])
         with SPECS.blaming(about, passing=(HistoryError,)):
             verdict = checker_of(about).judge(history)
     except (HistoryError, PluginError) as error:
@@ -131,8 +124,6 @@ def model_of(events: Iterable[Event]) -> str | None:
 
 def _resembles(checker: Checker, events: Sequence[Event]) -> bool:
     """A plugin that fails on the history of another workload must not keep that from being checked."""
-    try:
-        with SPECS.blaming(checker.name):
-            return checker.resembles(events)
-    except PluginError:
-        return False
+    with suppress(PluginError), SPECS.blaming(checker.name):
+        return checker.resembles(events)
+    return False

@@ -8,14 +8,15 @@ number. A key's version for the value None stands for "absent, as it was at firs
 that it makes (its tombstone) is found in ``order/tombstones.py``.
 """
 
-import gc
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, fields
-from typing import Any
+from dataclasses import dataclass, field
+from itertools import chain, count
 
 import numpy as np
 from numpy.typing import NDArray
 
+from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError, Operation
 
 Ints = NDArray[np.int64]
@@ -53,6 +54,10 @@ def as_text(value: bytes) -> str | bytes:
         return value.decode()
     except UnicodeDecodeError:
         return value
+
+
+def normalized(value: Value) -> Value:
+    return as_text(value) if type(value) is bytes else value
 
 
 def as_bytes(value: str | bytes) -> bytes:
@@ -133,6 +138,10 @@ class History:
         result: Bools = read & (self.status == STATUS_OK) & (self.before != NONE)
         return result
 
+    def text(self, version: int) -> bytes:
+        """A version's value as bytes, which are empty for an absent key."""
+        return as_bytes(self.values[version] or "")
+
     def rows_of_keys(self) -> list[Ints]:
         """Per key the rows of its operations, ascending."""
         order = np.argsort(self.key, kind="stable")
@@ -159,16 +168,12 @@ def one_key(history: History, key: int, rows: Ints) -> History:
         demanded, written = history.refused_cas[int(rows[place])]
         refused[place] = demanded, written
         for value in (demanded, written):
-            number.setdefault(as_text(value) if isinstance(value, bytes) else value, len(number))
+            number.setdefault(normalized(value), len(number))
 
     def renumbered(column: Ints) -> Ints:
         return np.where(column == NONE, NONE, np.searchsorted(versions, column))
 
-    columns = {
-        field.name: getattr(history, field.name)[rows]
-        for field in fields(History)
-        if field.name not in ("keys", "values", "version_key", "initial", "session", "refused_matches", "refused_cas")
-    }
+    columns = {name: getattr(history, name)[rows] for name in _COLUMNS}
     columns |= {name: renumbered(columns[name]) for name in ("wrote", "before")}
     columns["key"] = np.zeros(len(rows), np.int64)
     return History(
@@ -182,17 +187,15 @@ def one_key(history: History, key: int, rows: Ints) -> History:
     )
 
 
+@without_gc()
 def read_history(
     operations: Iterable[Operation], *, widen_ns: Mapping[str, int] | None = None, sessions: bool = False
 ) -> History:
     """Gather operations into columns. ``widen_ns``: by process, how wrong its clock may be; the intervals of its
     operations are widened by so much on both sides. ``sessions``: also tell the sessions of clients apart.
 
-    The garbage collector rests meanwhile: nothing here is cyclic, and its passes over a million live
-    strings would double the time. Errors: HistoryError for what is no operation at all.
+    Errors: HistoryError for what is no operation at all.
     """
-    was_enabled = gc.isenabled()
-    gc.disable()
     try:
         if not sessions:
             return _read(operations, widen_ns or {})
@@ -206,9 +209,6 @@ def read_history(
         raise HistoryError(f"a history is made of operations (read_jsonl reads them from a file): {error}") from error
     except (KeyError, TypeError, ValueError) as error:
         raise HistoryError(f"the history holds an operation of an unknown kind: {error}") from error
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 class Speakers:
@@ -246,114 +246,63 @@ class Speakers:
 
 
 def _read(operations: Iterable[Operation], widen_ns: Mapping[str, int]) -> History:
-    keys: list[str] = []
-    key_numbers: dict[str, int] = {}
-    tables: list[dict[Value, int]] = []  # per key: value -> version
-    values: list[Value] = []
-    version_key: list[int] = []
-    initial: list[int] = []
-    rows: list[tuple[Any, ...]] = []
-    chunks: list[NDArray[np.int64]] = []
+    next_version = count().__next__
+    #: By key, its number and the version of each value. Looking up a new value numbers it.
+    tables: dict[str, tuple[int, dict[Value, int]]] = {}
     refused_matches: list[int] = []
     refused_cas: dict[int, tuple[Value, Value]] = {}
 
-    for operation in operations:
-        key_text = operation.key
-        key = key_numbers.get(key_text, NONE)
-        if key < 0:
-            key = key_numbers[key_text] = len(keys)
-            keys.append(key_text)
-            tables.append({None: len(values)})
-            initial.append(len(values))
-            version_key.append(key)
-            values.append(None)
-        table = tables[key]
-        kind = KIND_OF_OP[operation.op]
-        status = _STATUS[operation.status]
-        wrote = before = NONE
-        if kind == GET:
-            if status == STATUS_OK:
-                seen = operation.out
-                if type(seen) is bytes:
-                    seen = as_text(seen)
-                before = table.get(seen, NONE)
-                if before < 0:
-                    before = table[seen] = len(values)
-                    version_key.append(key)
-                    values.append(seen)
-        elif kind != DELETE:
-            if kind == CAS:
-                expect = operation.expect
-                if status == STATUS_OK and operation.ok is False:
-                    kind = FAILED_CAS
-                    row = len(chunks) * _CHUNK_ROWS + len(rows)
-                    refused_cas[row] = expect, operation.value
-                    if operation.out == expect and not operation.untold:
+    def rows() -> Iterator[tuple[int, ...]]:
+        for row, operation in enumerate(operations):
+            if operation.key not in tables:
+                tables[operation.key] = len(tables), defaultdict(next_version, {None: next_version()})
+            key, versions = tables[operation.key]
+            kind, status = KIND_OF_OP[operation.op], _STATUS[operation.status]
+            wrote = before = NONE
+            if kind == CAS and status == STATUS_OK and operation.ok is False:
+                kind = FAILED_CAS
+                refused_cas[row] = operation.expect, operation.value
+                if not operation.untold:
+                    before = versions[normalized(operation.out)]
+                    if operation.out == operation.expect:
                         refused_matches.append(row)
-                    expect = operation.out
-                if type(expect) is bytes:
-                    expect = as_text(expect)
-                before = table.get(expect, NONE)
-                if before < 0:
-                    before = table[expect] = len(values)
-                    version_key.append(key)
-                    values.append(expect)
-                if kind == FAILED_CAS and operation.untold:
-                    before = NONE
-            if kind != FAILED_CAS:
-                value = operation.value
-                if type(value) is bytes:
-                    value = as_text(value)
-                wrote = table.get(value, NONE)
-                if wrote < 0:
-                    wrote = table[value] = len(values)
-                    version_key.append(key)
-                    values.append(value)
-        return_ns = operation.return_ns
-        wrong_ns = widen_ns.get(operation.process, 0) if widen_ns else 0
-        named = operation.version
-        node = operation.node
-        rows.append(
-            (
+            elif kind == CAS:
+                before = versions[normalized(operation.expect)]
+            elif kind == GET and status == STATUS_OK:
+                before = versions[normalized(operation.out)]
+            if PUT <= kind <= APPEND:
+                wrote = versions[normalized(operation.value)]
+            wrong_ns = widen_ns.get(operation.process, 0) if widen_ns else 0
+            yield (
                 operation.id,
                 operation.client,
-                NONE if node is None else node,
+                NONE if operation.node is None else operation.node,
                 key,
                 kind,
                 status,
                 operation.call_ns - wrong_ns,
-                NEVER if return_ns is None or status == STATUS_INFO else return_ns + wrong_ns,
+                NEVER if operation.return_ns is None or status == STATUS_INFO else operation.return_ns + wrong_ns,
                 wrote,
                 before,
-                NO_VERSION if named is None else named,
+                NO_VERSION if operation.version is None else operation.version,
                 operation.stale,
                 operation.final,
             )
-        )
-        if len(rows) == _CHUNK_ROWS:
-            chunks.append(np.array(rows, dtype=np.int64))
-            rows.clear()
-    if rows:
-        chunks.append(np.array(rows, dtype=np.int64))
-    table_of_rows = np.concatenate(chunks) if chunks else np.zeros((0, len(_COLUMNS)), np.int64)
-    column: list[Any] = [np.ascontiguousarray(table_of_rows[:, number]) for number in range(len(_COLUMNS))]
-    column[11:] = [flags.astype(np.bool_) for flags in column[11:]]
-    history = History(
-        keys,
-        values,
-        np.array(version_key, dtype=np.int64),
-        np.array(initial, dtype=np.int64),
-        *column,
-    )
-    history.refused_matches = np.array(refused_matches, dtype=np.int64)
-    history.refused_cas = refused_cas
+
+    cells = np.fromiter(chain.from_iterable(rows()), np.int64).reshape(-1, len(_COLUMNS))
+    history = History(list(tables), refused_matches=np.array(refused_matches, np.int64), refused_cas=refused_cas)
+    for name, column in zip(_COLUMNS, cells.T, strict=True):
+        setattr(history, name, column.astype(getattr(history, name).dtype))
+    history.initial = np.array([versions[None] for _, versions in tables.values()], np.int64)
+    history.values = [None] * next_version()
+    history.version_key = np.empty(len(history.values), np.int64)
+    for key, versions in tables.values():
+        for value, version in versions.items():
+            history.values[version], history.version_key[version] = value, key
     return history
 
 
-#: The columns of one gathered row, in the order of History's fields.
+#: The fields of `History` that have one entry for each operation.
 _COLUMNS = (
     "id", "client", "node", "key", "kind", "status", "call", "ret", "wrote", "before", "named", "stale", "final",
 )  # fmt: skip
-
-#: Rows gathered as Python tuples before they become an array: large enough to be cheap, small enough to stay flat.
-_CHUNK_ROWS = 65_536

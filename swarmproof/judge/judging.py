@@ -151,7 +151,7 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
 
 def checks_of_run(case: Case) -> list[Check]:
     """The checks that cannot be repeated from a history."""
-    return [*_accounted(invariants.checks(case), case), *_answers(_OF_RUN, case)]
+    return [*map(Accounting(case).apply, invariants.checks(case)), *_answers(_OF_RUN, case)]
 
 
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:
@@ -159,11 +159,14 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     of_keys = _answers(_OF_KEYS, case)
     if not needs_final_reads and not case.history.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
-    by_workload = {name: of_keys if name == KEYS else _of_workload(case, name) for name in case.workloads}
-    verdict = conclude(
-        {name: [case.read_back.qualify(check, name) for check in checks] for name, checks in by_workload.items()},
-        case.stated,
-    )
+    by_workload = {}
+    for name in case.workloads:
+        found = of_keys
+        if name != KEYS:
+            accounted = map(Accounting(case).apply, beside_keys.checks(case, name))
+            found = [with_damaged_history(check, case.damage) for check in accounted]
+        by_workload[name] = [case.read_back.qualify(check, name) for check in found]
+    verdict = conclude(by_workload, case.stated)
     answered = {check.name for check in verdict.checks}
     if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
         answered |= {durability.NAME, duplicates.NAME}
@@ -184,14 +187,6 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     return verdict
 
 
-def _of_workload(case: Case, name: str) -> list[Check]:
-    return [with_damaged_history(check, case.damage) for check in _accounted(beside_keys.checks(case, name), case)]
-
-
 def _answers(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:
     answers = [answer for check in checks if (answer := check(case)) is not None]
-    return [softened(answer, case) for answer in _accounted(answers, case)]
-
-
-def _accounted(checks: Iterable[Check], case: Case) -> list[Check]:
-    return list(map(Accounting(case).apply, checks))
+    return [softened(answer, case) for answer in map(Accounting(case).apply, answers)]

@@ -5,7 +5,7 @@ from array import array
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, count, islice, repeat, tee
+from itertools import chain, count, islice, repeat
 from operator import getitem, sub
 from pkgutil import resolve_name
 from typing import Any, Final, NamedTuple
@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.histories.block_traces import PACKED_PREFIX
-from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, RecordedEvent, read_event_fields, read_events
+from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, read_event_fields
 from swarmproof.records.histories.history import consumes, is_write
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, LEDGER, WRITE, trace_of
 from swarmproof.records.histories.operations import OK
@@ -154,12 +154,6 @@ def _flags(model: str, event: Event) -> bytes:
     return bytes((event.status == OK, changes, not changes or consumes(model, event.what), model == LEDGER))
 
 
-def as_judged(run: RunDirectory, errors_ns: Mapping[str, int]) -> Iterator[tuple[RecordedEvent, Event]]:
-    """Each event as it was recorded, and as `run_events` takes it."""
-    recorded, copies = tee(read_events(run))
-    return zip(recorded, (event for _, event in with_models(copies, errors_ns)), strict=True)
-
-
 def with_models(events: Iterable[tuple[Any, ...]], errors_ns: Mapping[str, int]) -> Iterator[tuple[str, Event]]:
     return chain.from_iterable(zip(one.models, one.events(), strict=True) for one in _batches(events, errors_ns))
 
@@ -197,12 +191,6 @@ def as_line(event: Event, model: str) -> dict[str, Any]:
     if model == LEDGER and event.what in (WRITE, CHANGE, DELETE) and str(event.error).startswith(PACKED_PREFIX):
         more |= {"error": str(trace_of(event.error)) or None, "trace": event.error}
     return {**line, **{name: value for name, value in more.items() if value is not None}}
-
-
-def no_events() -> RunEvents:
-    """Of a bare history."""
-    none = np.zeros(0, np.int64)
-    return RunEvents(Activity(none, none, *[none.astype(np.bool_)] * 3))
 
 
 def _changes(model: str, event: Event) -> bool:

@@ -177,23 +177,15 @@ class Check:
 
     def to_json(self) -> dict[str, Any]:
         """Return its entry in verdict.json."""
-        result: dict[str, Any] = {
-            "name": self.name,
-            "verdict": self.verdict,
-            "reason": self.reason,
-            "evidence": self.evidence,
+        optional = {
+            "brief": self.brief or None,
+            "examined": self.examined and self.examined.to_json(),
+            "not_checked": list(self.not_checked) or None,
+            "explanation": self.explanation,
+            "counterexample": self.counterexample,
         }
-        if self.brief:
-            result["brief"] = self.brief
-        if self.examined is not None:
-            result["examined"] = self.examined.to_json()
-        if self.not_checked:
-            result["not_checked"] = list(self.not_checked)
-        if self.explanation is not None:
-            result["explanation"] = self.explanation
-        if self.counterexample is not None:
-            result["counterexample"] = self.counterexample
-        return result
+        result = {name: getattr(self, name) for name in ("name", "verdict", "reason", "evidence")}
+        return result | {name: value for name, value in optional.items() if value is not None}
 
     def to_result(self) -> dict[str, Any]:
         """Without the evidence, whose size has no bound."""

@@ -7,6 +7,7 @@ import json
 from typing import Any
 
 context_from_text: Any = classmethod(lambda cls, text: cls.from_json(json.loads(text)))
+late_replicas = property(lambda case: (case.read_back.late, case.read_back.outdated))
 
 
 def new_exchange(user: Any, exchange_class: Any) -> Any:
@@ -94,3 +95,13 @@ def field_of(whole: Any, name: str, kind: type) -> Any:
     """A field of a JSON object; the empty value of its type when it is missing or has another type."""
     value = whole.get(name) if isinstance(whole, dict) else None
     return value if isinstance(value, kind) else kind()
+
+
+def contradict(self: Any, rows: Any) -> Any:
+    return self._contradict(self.rows.searchsorted(list(rows)))
+
+
+def check_lost_appends(history: Any) -> Any:
+    from swarmproof.workloads.list_append.losses import losses
+
+    return losses(history).as_check()

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from swarmproof.compat.aliases.claims import ESTABLISHED_BY
 from swarmproof.judge.checker import Asked, checker_of, usable_checkers
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, claim_for, claim_in
+from swarmproof.judge.claims import KEYS, LINEARIZABLE, claim_for, claim_in
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import Check
 

@@ -100,6 +100,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "judge.counterexamples.explain": {
         **_in("judge.counterexamples.sentences", "MAX_VALUE_CHARS shown"),
         "sentence_of": _ADAPTERS,
+        "counterexample_of_session": ":counterexample",
     },
     "workloads.counter.checker": {"in_all": f"{_ADAPTERS}:increments_in_all"},
     "workloads.sets.checker": {"in_all": f"{_ADAPTERS}:elements_in_all"},
@@ -131,7 +132,11 @@ NAMES: Final[dict[str, Renamed]] = {
         "measure": "judge.checks.performance.measuring",
     },
     "judge.read_back": {"field_of": _ADAPTERS},
-    "judge.claims": {"ANY_CLAIMS": "compat.aliases.claims"},
+    "judge.claims": _in("compat.aliases.claims", "ANY_CLAIMS ESTABLISHED_BY"),
+    "judge.case": {"unsalvaged_workers": "compat.aliases.judge"},
+    "judge.run_events": _in("compat.aliases.judge", "as_judged no_events"),
+    "judge.foreign.registers": {"as_value": ":as_text", "keyed": "judge.foreign.independent:registers_are_keyed"},
+    "workloads.list_append.losses": {"NAME": "judge.data.loss_counts", "check": f"{_ADAPTERS}:check_lost_appends"},
     "judge.foreign.models": {"KEYS": "records.workloads", "model_of": "judge.files"},
     "running.reads.read_job": {"read_by_users": "compat.aliases.final_reads", "STORE": "records.histories.writers"},
     "running.reads.read_phase": {
@@ -268,6 +273,8 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
+    "judge.case": {"Case": {"late_replicas": "late_replicas"}},
+    "judge.counterexamples.proof": {"Proof": {"contradict": "contradict"}},
     "load.fleet.startup.jobs": {"PlanContext": {"from_text": "context_from_text"}},
     "load.fleet.monitoring.live_run": {"Live": {"seconds": "live_seconds"}},
     "users.http.messages.urls": {"Base": {"below": "place_below"}},

@@ -1,5 +1,6 @@
 """The protocol check: every reply matched one request on its own connection, exactly once and unaltered."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -31,20 +32,21 @@ def check(case: Case) -> Check | None:
     """None for a bare history, which knows nothing of replies."""
     if case.protocol is None:
         return None
-    by_kind: dict[str, int] = {}
+    by_kind: Counter[str] = Counter()
     for (kind, _), count in case.protocol.counts.items():
-        by_kind[kind] = by_kind.get(kind, 0) + count
+        by_kind[kind] += count
     broken = {kind: count for kind, count in by_kind.items() if kind not in INFORMATIONAL and count}
     told = {kind: count for kind, count in by_kind.items() if kind in INFORMATIONAL and count}
-    checked, failed, (accepted, rejected, unknown) = _answered(case)
-    of_others = accepted + rejected + unknown
-    unanswered, waited = _waiting(case)
     latency = case.latency or LatencyStore()
+    (checked, failed, _), (accepted, rejected, unknown) = _outcomes(latency)
+    checked = max(checked, int(np.count_nonzero((case.history.status == STATUS_OK) & ~case.history.final)))
+    of_others = accepted + rejected + unknown
+    unanswered, waited = _waiting(latency)
     if excused := latency.without_response.total():
         waited += f"; the script marked {plural(excused, 'request')} without a response as successful"
     omitted, pushes = unverified_events(latency), latency.count_in(Role.PUSH, OK)
     # Each violation is of a reply that came, but for those that are of one that did not.
-    came = checked + sum(count for kind, count in by_kind.items() if kind != MISSING)
+    came = checked + by_kind.total() - by_kind[MISSING]
     evidence: dict[str, Any] = {
         "replies_checked": checked,
         "replies": came,
@@ -76,7 +78,8 @@ def check(case: Case) -> Check | None:
         ranked = sorted(broken.items(), key=lambda item: -item[1])
         named = ", ".join(f"{count} × {kind}" for kind, count in ranked[:_KINDS_NAMED])
         more = and_more(len(ranked) - _KINDS_NAMED, before=" ", after=" kinds")
-        crossed = f" (crossed: {_replies(len(others))} matched a different request)" if others else ""
+        how_many = "one" if len(others) == 1 else len(others)
+        crossed = f" (crossed: {how_many} of the sampled replies matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
         shown = _counterexample(case, examples, chosen, others) if examples else None
         return answer(INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", evidence, shown)
@@ -127,40 +130,31 @@ def _why_no_result(latency: LatencyStore) -> str:
     return "no request of a task got a valid reply" if has_others and has_tried else ""
 
 
-def _answered(case: Case) -> tuple[int, int, list[int]]:
-    """How many replies were parsed and compared and were right, and how many such requests failed; how many requests
-    of other clients succeeded, failed and have an unknown outcome.
+def _outcomes(latency: LatencyStore) -> tuple[list[int], list[int]]:
+    """Count the successes, failures and unknown outcomes of our clients, which compare replies, and of other clients.
 
     A connection that was made is no reply, and neither is a push, a message that could be sent, or an untimed event.
     """
-    latency = case.latency
-    from_history = int(np.count_nonzero((case.history.status == STATUS_OK) & ~case.history.final))
-    if latency is None:
-        return from_history, 0, [0, 0, 0]
-    known = latency.evidence
-    names = [*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.SETUP)]
-    ended = {}
-    for name in names:
-        ok, *rest = latency.outcomes(name)
-        ended[name] = ok - latency.without_response[name], *rest
-    others = [(ended[name][OK] - latency.untimed(name), *ended[name][1:]) for name in ended if name in known.heard]
-    own = [outcomes for name, outcomes in ended.items() if name not in known.heard | known.one_way]
-    checked, failed = (sum(outcomes[which] for outcomes in own) for which in (0, 1))
-    return max(checked, from_history), failed, [sum(outcomes[which] for outcomes in others) for which in range(3)]
+    ours, others = np.zeros((2, 3), np.int64)
+    for name in {*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.SETUP)}:
+        ok, failed, unknown, _ = latency.outcomes(name)
+        ok -= latency.without_response[name]
+        if name in latency.evidence.heard:
+            others += ok - latency.untimed(name), failed, unknown
+        elif name not in latency.evidence.one_way:
+            ours += ok, failed, unknown
+    return ours.tolist(), others.tolist()
 
 
-def _waiting(case: Case) -> tuple[int, str]:
+def _waiting(latency: LatencyStore) -> tuple[int, str]:
     """How many requests were unanswered in the end, and that in words."""
-    waits = case.latency.unanswered().values() if case.latency is not None else ()
+    waits = latency.unanswered().values()
     count = sum(number for number, _ in waits)
     if not count:
         return 0, ""
-    were = "was" if count == 1 else "were"
+    requests = f"{plural(count, 'request')} {'was' if count == 1 else 'were'}"
     longest_s = max(longest_us for _, longest_us in waits) / 1e6
-    return (
-        count,
-        f"; {plural(count, 'request')} {were} unanswered when the users were stopped, after up to {longest_s:.2f} s",
-    )
+    return count, f"; {requests} unanswered when the users were stopped, after up to {longest_s:.2f} s"
 
 
 def _example(case: Case, violation: Violation) -> dict[str, Any]:
@@ -191,10 +185,6 @@ def crossed_replies(examples: Sequence[Violation]) -> dict[int, int]:
         for number, example in enumerate(examples)
         if example.kind == PAYLOAD and wanted.get(example.got, number) != number
     }
-
-
-def _replies(count: int) -> str:
-    return "one of the sampled replies" if count == 1 else f"{count} of the sampled replies"
 
 
 def _counterexample(

@@ -32,7 +32,7 @@ def counterexample(case: Case, finding: Finding) -> dict[str, Any]:
 
     The operations contradict one another by themselves, and none of them can be left out.
     """
-    rows = _fewest(case, finding)
+    rows = finding.rows if finding.kind in (findings.BACK, findings.CROSSED) else _fewest(case, finding)
     return counterexample_of_rows(case, finding, Wording(case, finding).sentence(rows), rows)
 
 
@@ -59,13 +59,9 @@ def _fewest(case: Case, finding: Finding) -> tuple[int, ...]:
         refused = finding.rows[1]
     elif finding.kind == findings.PHANTOM:
         refused = case.refused_cas_of(finding.key, history.values[int(history.before[finding.rows[0]])])
-    rows = [row for row in finding.rows if row != NONE]
-    if refused not in (None, *rows):
-        rows.append(int(refused or 0))
-    if finding.kind == findings.NO_ORDER:
-        rows = []
+    candidates = () if finding.kind == findings.NO_ORDER else dict.fromkeys((*finding.rows, refused))
+    rows = sorted((row for row in candidates if row is not None and row != NONE), key=history.call.__getitem__)
     # Kept to the last: writes, and the read that came latest.
-    rows.sort(key=lambda row: (not history.is_read[row], history.call[row]))
     reads = [row for row in rows if history.is_read[row]]
     rows = reads[:-1] + [row for row in rows if row not in reads] + reads[-1:]
     return Proof(history, finding.key).fewest(rows, refused)
@@ -95,9 +91,7 @@ def operation_of(
     if wrote != NONE:
         result["value"] = listed(history.values[wrote])
     if kind == FAILED_CAS:
-        demanded, written = history.refused_cas[row]
-        result["expect"] = listed(demanded)
-        result["value"] = listed(written)
+        result["expect"], result["value"] = map(listed, history.refused_cas[row])
     if before != NONE:
         name = "expect" if kind == CAS else "out"
         result[name] = listed(history.values[before])

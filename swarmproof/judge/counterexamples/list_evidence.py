@@ -4,7 +4,7 @@ from functools import cached_property
 
 import numpy as np
 
-from swarmproof.judge.history import APPEND, NONE, History, Ints, as_bytes
+from swarmproof.judge.history import APPEND, NONE, History, Ints
 
 
 class ListEvidence:
@@ -51,5 +51,4 @@ class ListEvidence:
 
     def _shows(self, read: int, write: int) -> bool:
         history = self._history
-        element, value = history.values[int(history.wrote[write])], history.values[int(history.before[read])]
-        return as_bytes(element or "") in as_bytes(value or "")
+        return history.text(history.wrote[write]) in history.text(history.before[read])

@@ -3,6 +3,7 @@
 from bisect import bisect_right
 from collections import Counter
 from dataclasses import dataclass, field
+from math import inf
 from typing import Any, Final
 
 import numpy as np
@@ -109,26 +110,25 @@ def _loss_of(case: Case, row: int) -> Loss:
     present = before[-1]
     if unsynced := _lost_with_the_power(case, leaders, node, present, call_ns):
         return unsynced
-    if not _is(present, node):
-        led = any(_is(leader, node) for leader in before)
+    if _short(present) != node:
+        led = node in map(_short, before)
         # Followers of some stores pass writes on. One that led, and was cut off or stood still, did not know better.
-        if led and any(fault.kind not in _ENDS_A_PROCESS for fault in _faults_of(case, node, call_ns)):
+        if led and any(fault.kind not in _ENDS_A_PROCESS for fault in _faults_of(case, node, until_ns=call_ns)):
             return Loss(TAKEN_BACK, node, _short(present))
         return Loss("", node)
-    after = next((leader for leader in leaders if leader.at_ns > call_ns and not _is(leader, node)), None)
-    again = next((leader for leader in leaders if leader.at_ns > call_ns and _is(leader, node)), None)
+    after = next((leader for leader in leaders if leader.at_ns > call_ns and _short(leader) != node), None)
+    again = next((leader for leader in leaders if leader.at_ns > call_ns and _short(leader) == node), None)
     if after is not None and (again is None or after.at_ns < again.at_ns):
-        struck = _faults_of(case, node, after.at_ns)
+        struck = _faults_of(case, node, until_ns=after.at_ns)
         waited_s = (after.at_ns - moment_of(struck[-1])) / NS_PER_S if struck else None
         return Loss(NOT_REPLICATED, node, _short(after), waited_s, at_ns=after.at_ns)
-    killed = [fault for fault in _faults_of(case, node, None) if moment_of(fault) >= call_ns]
-    ends = [moment_of(fault) for fault in killed if fault.kind in _ENDS_A_PROCESS]
+    ends = [moment_of(fault) for fault in _faults_of(case, node, from_ns=call_ns) if fault.kind in _ENDS_A_PROCESS]
     return Loss(NOT_STORED, node, at_ns=ends[0]) if ends else Loss("", node)
 
 
 def _lost_with_the_power(case: Case, leaders: list[Leader], node: str, present: Leader, call_ns: int) -> Loss | None:
     """If the node lost its power before anybody else led, and whoever led next had lost it, too."""
-    cut = next((fault for fault in _faults_of(case, node, None) if moment_of(fault) >= call_ns), None)
+    cut = next(iter(_faults_of(case, node, from_ns=call_ns)), None)
     if cut is None or cut.kind != _POWER:
         return None
     later = [leader for leader in leaders if leader.at_ns > call_ns]
@@ -144,21 +144,13 @@ def _victims(fault: FaultRecord) -> list[str]:
     return [name.rpartition("-")[2] for name in fault.members]
 
 
-def _faults_of(case: Case, node: str, until_ns: int | None) -> list[FaultRecord]:
-    """What struck this node, by time."""
-    struck = [
-        fault
-        for fault in case.faults
-        if not case.clients.is_elsewhere(fault)
-        if fault.took_effect and node in _victims(fault) and (until_ns is None or moment_of(fault) <= until_ns)
-    ]
-    return sorted(struck, key=moment_of)
+def _faults_of(case: Case, node: str, *, from_ns: float = -inf, until_ns: float = inf) -> list[FaultRecord]:
+    """The faults of this node in a period, by time."""
+    here = (fault for fault in case.faults if fault.took_effect and not case.clients.is_elsewhere(fault))
+    hits = (fault for fault in here if node in _victims(fault) and from_ns <= moment_of(fault) <= until_ns)
+    return sorted(hits, key=moment_of)
 
 
 def _short(leader: Leader) -> str:
     """`n2`, also where the cluster has a name of its own: the history knows nodes by their numbers."""
     return str(leader.leader).rpartition("-")[2]
-
-
-def _is(leader: Leader, node: str) -> bool:
-    return _short(leader) == node

@@ -23,7 +23,7 @@ from swarmproof.judge.history import (
     History,
     Ints,
     Value,
-    as_text,
+    normalized,
     one_key,
 )
 from swarmproof.judge.order.linearizability import Limits, check
@@ -46,10 +46,6 @@ class Proof:
         self.open = _open(self.told)
         self._left = _MOST_LOOKED_AT
 
-    def contradict(self, rows: Iterable[int]) -> bool:
-        """Whether no order explains these rows, even if every other write took effect at any time or never."""
-        return self._contradict(np.searchsorted(self.rows, np.fromiter(rows, np.int64)))
-
     def fewest(self, candidates: Iterable[int] = (), refused: int | None = None) -> tuple[int, ...]:
         """Rows that contradict one another, of which none can be left out; () when that could not be shown.
 
@@ -68,10 +64,10 @@ class Proof:
         if refused is not None and place not in shown:  # it explains nothing, so it is as any refused write
             self.open.status[place] = STATUS_FAIL
             shown = self._reduced(shown)
-        found = self.rows[shown]
-        return tuple(found[np.argsort(self.told.call[np.searchsorted(self.rows, found)], kind="stable")].tolist())
+        return tuple(self.rows[sorted(shown, key=self.told.call.__getitem__)].tolist())
 
     def _contradict(self, places: Ints | list[int]) -> bool:
+        """Whether no order explains these rows, even if every other write took effect at any time or never."""
         shown = np.zeros(len(self.rows), np.bool_)
         shown[places] = True
         self._left -= len(self.rows)
@@ -113,8 +109,7 @@ def _open(told: History) -> History:
     may_write = told.is_write & (told.status != STATUS_FAIL)
     wrote, before = told.wrote.copy(), told.before.copy()
     for place, values in told.refused_cas.items():
-        demanded, written = (as_text(value) if isinstance(value, bytes) else value for value in values)
-        before[place], wrote[place] = number[demanded], number[written]
+        before[place], wrote[place] = (number[normalized(value)] for value in values)
     return replace(
         told,
         kind=np.where(told.kind == FAILED_CAS, CAS, told.kind),

@@ -28,7 +28,6 @@ from swarmproof.judge.history import (
     STATUS_OK,
     Bools,
     Value,
-    as_bytes,
     as_text,
 )
 from swarmproof.judge.verdict import lasting
@@ -125,7 +124,23 @@ class Wording:
                     f"{self.read(rows[0])} and {self.read(rows[1])}: neither list is a prefix of the other, "
                     "so the nodes disagree on the order of the appends or lost one"
                 )
+            case findings.BACK:
+                return self.of_going_back(*rows)
+            case findings.CROSSED if rows:
+                one, other = (
+                    f"client {self.history.client[first]} had {self.name(first)} before {self.name(second)}"
+                    for first, second in (rows[:2], rows[2:4])
+                )
+                return f"{one}, but {other}: no single order explains both"
+            case findings.CROSSED:
+                return f"no single order of the writes to key {self.key} explains what each client saw in turn"
         return ""
+
+    def of_going_back(self, earlier: int, later: int) -> str:
+        then, older = f"then {self.read_at(later)} gave", f"{self.saw(later)}, which is older"
+        if self.is_read(earlier):
+            return f"{self.read(earlier)}; {then} client {self.history.client[later]} {older}: it went back in time"
+        return f"{self.told(earlier)}; {then} the same client {older}: it did not see its own write"
 
     # -- stories told by times ---------------------------------------------------------------------------------
 
@@ -161,7 +176,7 @@ class Wording:
         elif kind == CAS and self.history.before[write] == self.history.before[read]:
             lacks = f"still shows {self.shown(value)}, which that cas had replaced"
         elif not same:
-            lacks = f"shows {self.shown(value)}" if value is not None else "shows nothing (absent)"
+            lacks = f"shows {self.shown(value)}"
         else:
             times = "its only write" if len(same) == 1 else f"the last of its {len(same)} writes"
             lacks = f"still shows {self.shown(value)}, though {times} had ended before that {OP_OF_KIND[kind]} began"
@@ -175,21 +190,14 @@ class Wording:
         ended = all(self.is_acknowledged(row) and self.returned(row) < self.called(read) for row in writes)
         if not ended or any(self.history.kind[row] != APPEND for row in writes):
             return ""
-        part, text = (
-            as_bytes(self.history.values[int(version)] or "")
-            for version in (self.history.wrote[writes[0]], self.history.before[read])
-        )
+        part, text = self.history.text(self.history.wrote[writes[0]]), self.history.text(self.history.before[read])
         times = text.count(part) if part else len(writes)
         if times >= len(writes):
             return ""
+        fate = "an acknowledged write was lost" if self.history.final[read] else "a stale read, or one of them was lost"
         return (
             f"{self.what(writes[0])} to key {self.key} was acknowledged {len(writes)} times; {self.read_at(read)}, "
-            f"which began later, shows only {times} of them: "
-            + (
-                "an acknowledged write was lost"
-                if self.history.final[read]
-                else "a stale read, or one of them was lost"
-            )
+            f"which began later, shows only {times} of them: {fate}"
         )
 
     def of_a_derived_value(self, read: int, first: int, second: int) -> str:
@@ -235,20 +243,15 @@ class Wording:
 
     def of_two_lists(self, first: int, second: int) -> str:
         """`second` began when `first` had ended, and no other operation is needed: what they show must say it."""
-        one, other = (as_bytes(self.history.values[int(self.history.before[row])] or "") for row in (first, second))
+        one, other = (self.history.text(self.history.before[row]) for row in (first, second))
         if one != other and one.startswith(other):
             return f"{self.read(first)}; {self.read(second)}, which began later, shows an older state: a stale read"
         writes = self.history.is_write & (self.history.status != STATUS_FAIL) & (self.history.key == self.finding.key)
         appends = writes & (self.history.kind == APPEND)
         times = Counter(self.written(appends))
         for part, appended in times.items():
-            if (
-                part
-                and appended == 1
-                and part in one
-                and part in other
-                and one.partition(part)[0] != other.partition(part)[0]
-            ):
+            is_in_both = part and part in one and part in other
+            if is_in_both and appended == 1 and one.partition(part)[0] != other.partition(part)[0]:
                 return (
                     f"{self.read(first)} and {self.read(second)}: both hold {self.shown(as_text(part))}, which was "
                     "appended only once, but after different prefixes"
@@ -266,7 +269,7 @@ class Wording:
     def written(self, rows: Bools) -> list[bytes]:
         """The values that these writes wrote."""
         versions = self.history.wrote[rows & (self.history.wrote != NONE)].tolist()
-        return [as_bytes(self.history.values[version] or "") for version in versions]
+        return [self.history.text(version) for version in versions]
 
     def of_many(self, rows: tuple[int, ...]) -> str:
         if not rows:
@@ -290,9 +293,9 @@ class Wording:
         if (reads & history.final).any():
             return STALE
         if history.kind[write] == APPEND:  # where lists disagree, no version says whether it is in one
-            part = as_bytes(history.values[int(history.wrote[write])] or "")
+            part = history.text(history.wrote[write])
             told = np.unique(history.before[reads])
-            seen = any(part in as_bytes(history.values[value] or "") for value in told.tolist())
+            seen = any(part in history.text(value) for value in told.tolist())
         else:
             version, saw = int(lineage.wrote[write]), lineage.before[reads & lineage.reads]
             after = (lineage.root[saw] == lineage.root[version]) & (lineage.depth[saw] >= lineage.depth[version])

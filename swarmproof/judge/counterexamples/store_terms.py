@@ -155,29 +155,20 @@ def _sentence(loss: Loss, words: Mapping[str, str]) -> str:
     gone = f"{number} {'is' if one else 'are'} gone"
     they, them = ("it was", "it") if one else ("they were", "them")
     node, after = loss.acknowledged_by, loss.leader_after
-    match loss.why:
-        case why if why == NOT_REPLICATED:
-            when = f" after {loss.after_s:.1f} s" if loss.after_s is not None else " later"
-            return f"{gone}: {they} committed on {node} and never reached {after}, which was promoted{when}."
-        case why if why == TAKEN_BACK:
-            return f"{gone}: {node} accepted {them} when {after} had already been promoted (split brain)."
-        case why if why == NOT_STORED:
-            return f"{gone}: {they} committed on {node}, which came back without {them}."
-        case why if why == NOT_SYNCED and after:
-            return f"{gone}: {they} not on the disk of {after}, which took over after the power failure."
-        case why if why == EMPTIED:
-            return (
-                f"{gone} without any fault: keys lost all their data. Check whether the store evicts or expires "
-                "keys, or another program deletes them."
-            )
-        case why if why == NOT_SYNCED:
-            return f"{gone}: {node} had not synced {them} to its disk when the power failed."
-        case why if why == OVERWRITTEN:
-            each = "" if one else "each "
-            return f"{gone} without any fault, {each}replaced by a concurrent write to its key (lost update)."
-        case why if why == DIVERGED:
-            return f"{number} {'is' if one else 'are'} missing on {loss.missing_on}, and not on every node."
-    return f"{gone}."
+    if loss.why == DIVERGED:
+        return f"{number} {'is' if one else 'are'} missing on {loss.missing_on}, and not on every node."
+    if loss.why == NOT_SYNCED and after:
+        return f"{gone}: {they} not on the disk of {after}, which took over after the power failure."
+    when, each = "later" if loss.after_s is None else f"after {loss.after_s:.1f} s", "" if one else "each "
+    return {
+        NOT_REPLICATED: f"{gone}: {they} committed on {node} and never reached {after}, which was promoted {when}.",
+        TAKEN_BACK: f"{gone}: {node} accepted {them} when {after} had already been promoted (split brain).",
+        NOT_STORED: f"{gone}: {they} committed on {node}, which came back without {them}.",
+        NOT_SYNCED: f"{gone}: {node} had not synced {them} to its disk when the power failed.",
+        OVERWRITTEN: f"{gone} without any fault, {each}replaced by a concurrent write to its key (lost update).",
+        EMPTIED: f"{gone} without any fault: keys lost all their data. Check whether the store evicts or expires "
+        "keys, or another program deletes them.",
+    }.get(loss.why, f"{gone}.")
 
 
 def _numbers(operations: Mapping[str, int], words: Mapping[str, str]) -> str:

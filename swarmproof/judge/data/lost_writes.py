@@ -127,8 +127,8 @@ def _gone_alone(history: History, of_key: Ints, rows: Ints, read: int) -> Ints:
         return of_key[_gone(alone, lineage, _first_return_of_groups(alone, lineage), written, read)]
     if (alone.is_write & (alone.status != STATUS_FAIL) & (alone.kind != APPEND)).any():
         return rows[:0]  # what is missing may have been overwritten
-    text = as_bytes(alone.values[int(alone.before[read])] or "")
-    missing = [as_bytes(alone.values[version] or "") not in text for version in alone.wrote[written].tolist()]
+    text = alone.text(alone.before[read])
+    missing = [alone.text(version) not in text for version in alone.wrote[written].tolist()]
     return rows[np.array(missing, np.bool_)]
 
 
@@ -140,16 +140,13 @@ def _gone_for_good(history: History, of_key: Ints, rows: Ints, read: int) -> Int
     as often as it was acknowledged.
     """
     seen = int(history.before[read])
-    text = as_bytes(history.values[seen] or "")
+    text = history.text(seen)
     begun = _begun(history, of_key, seen)
     late = rows[history.call[rows] > history.ret[begun].max(initial=_FIRST)]
     gone = late[history.kind[late] != APPEND].tolist()
-    same: dict[bytes, list[int]] = {}
-    for row in late[np.argsort(history.call[late], kind="stable")].tolist():
-        if history.kind[row] == APPEND:
-            same.setdefault(as_bytes(history.values[int(history.wrote[row])] or ""), []).append(row)
-    for part, alike in same.items():
-        gone += alike[text.count(part) :]
+    appends = late[history.kind[late] == APPEND]
+    for version, alike in by_key(history.wrote, appends[np.argsort(history.call[appends], kind="stable")]).items():
+        gone += alike[text.count(history.text(version)) :].tolist()
     return np.array(sorted(gone), np.int64)
 
 

@@ -62,7 +62,7 @@ def _has_older_data(history: History, writes: Ints, replies: Ints) -> bool:
 
 def _is_explained(history: History, row: int, writes: Ints) -> bool:
     """Whether `writes` can have produced what the reply in `row` saw, from an absent key."""
-    parts = [as_bytes(history.values[version] or "") for version in history.wrote[writes].tolist() if version != NONE]
+    parts = [history.text(version) for version in history.wrote[writes].tolist() if version != NONE]
     if history.before[row] == NONE:
         return bool(parts)
     if (value := history.values[int(history.before[row])]) is None or (text := as_bytes(value)) in parts:

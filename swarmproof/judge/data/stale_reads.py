@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from swarmproof.judge.history import APPEND, NEVER, NONE, PUT, STATUS_OK, Bools, History, Ints, as_bytes
+from swarmproof.judge.history import APPEND, NEVER, NONE, PUT, STATUS_OK, Bools, History, Ints
 from swarmproof.judge.order.states import common_length
 from swarmproof.judge.order.versions import Lineage
 
@@ -35,7 +35,7 @@ def stale_reads(
     history: History, lineage: Lineage, keys: Collection[int], lost: Mapping[int, tuple[Ints, int]]
 ) -> StaleReads:
     """All of the keys `keys`. `lost`: per key the rows of lost writes, and something beside them."""
-    pairs: list[tuple[Ints, Ints]] = []
+    pairs: list[tuple[Ints, Ints]] = [(np.zeros(0, np.int64), np.zeros(0, np.int64))]
     lists = {key for key in keys if key in lineage.findings and _only_appended(history, lineage, key)}
     told = np.zeros(len(history.keys), np.bool_)
     told[[key for key in keys if key not in lists]] = True
@@ -44,8 +44,7 @@ def stale_reads(
     if lists:
         rows_of_key = history.rows_of_keys()
         pairs += [_by_text(history, rows_of_key[key], lost.get(key)) for key in sorted(lists)]
-    read = np.concatenate([pair[0] for pair in pairs]) if pairs else np.zeros(0, np.int64)
-    newer = np.concatenate([pair[1] for pair in pairs]) if pairs else np.zeros(0, np.int64)
+    read, newer = map(np.concatenate, zip(*pairs, strict=True))
     order = np.argsort(history.call[read], kind="stable")
     read, newer = read[order], newer[order]
     return StaleReads(read, newer, history.call[read] - history.ret[newer])
@@ -169,11 +168,13 @@ def _by_text(history: History, rows: Ints, lost: tuple[Ints, int] | None) -> tup
     """Of a key whose lists disagree: what does each read lack of the list that remained?"""
     reads = rows[history.is_read[rows]]
     final = reads[history.final[reads]]
-    remained = max((_text(history, row) for row in (final if len(final) else reads).tolist()), key=len, default=b"")
+    remained = max(
+        (history.text(history.before[row]) for row in (final if len(final) else reads).tolist()), key=len, default=b""
+    )
     gone = set() if lost is None else set(lost[0].tolist())
     found: list[tuple[int, int, bytes]] = []  # where it stands in the list, row, token
     for row in rows[(history.kind[rows] >= PUT) & (history.status[rows] == STATUS_OK)].tolist():
-        token = as_bytes(history.values[int(history.wrote[row])] or "") if history.wrote[row] != NONE else b""
+        token = history.text(history.wrote[row]) if history.wrote[row] != NONE else b""
         at = remained.find(token) if token and row not in gone else -1
         if at >= 0:
             found.append((at, row, token))
@@ -185,7 +186,7 @@ def _by_text(history: History, rows: Ints, lost: tuple[Ints, int] | None) -> tup
     starts = [one[0] for one in found]
     pairs: list[tuple[int, int]] = []
     for row in reads.tolist():
-        text = _text(history, row)
+        text = history.text(history.before[row])
         place = int(np.searchsorted(starts, common_length(text, remained)))
         if place < len(first):
             _, newer, token = first[place]
@@ -193,7 +194,3 @@ def _by_text(history: History, rows: Ints, lost: tuple[Ints, int] | None) -> tup
                 pairs.append((row, newer))
     table = np.array(pairs, np.int64).reshape(-1, 2)
     return table[:, 0], table[:, 1]
-
-
-def _text(history: History, row: int) -> bytes:
-    return as_bytes(history.values[int(history.before[row])] or "")

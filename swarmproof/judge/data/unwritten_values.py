@@ -16,17 +16,13 @@ def unwritten_values(history: History, known: Mapping[int, Finding], doubtful: I
     found = {key: one for key, one in known.items() if one.kind in (PHANTOM, ABORTED)}
     keys = sorted({*known, *doubtful} - found.keys())
     rows_of_key = history.rows_of_keys() if keys else []
-    for key in keys:
-        one = _of_key(history, key, rows_of_key[key])
-        if one is not None:
-            found[key] = one
-    return found
+    return found | {key: finding for key in keys if (finding := _of_key(history, key, rows_of_key[key]))}
 
 
 def _of_key(history: History, key: int, rows: Ints) -> Finding | None:
     writes = rows[history.is_write[rows] & (history.wrote[rows] != NONE)]
     lists = bool((history.kind[writes] == APPEND).any())
-    texts = {row: as_bytes(history.values[int(history.wrote[row])] or "") for row in writes.tolist()}
+    texts = {row: history.text(history.wrote[row]) for row in writes.tolist()}
     written = {text for row, text in texts.items() if history.status[row] != STATUS_FAIL}
     refused = {text: row for row, text in texts.items() if text not in written}
     reads = rows[history.is_read[rows]]

@@ -140,12 +140,8 @@ class _Clock:
         if self._is_indexed:
             self._is_indexed, self._index = type(entry.index) is int and entry.index > self._index, entry.index
         told_ns = moment_ns(time)
-        if (
-            told_ns is not None
-            and told_ns + _OUT_OF_TURN_NS < self._last_ns
-            and entry.kind != INVOKE  # Jepsen may give a call the time at which it was scheduled
-            and not self._is_indexed
-        ):
+        may_be_early = self._is_indexed or entry.kind == INVOKE  # Jepsen may give a call its scheduled time
+        if told_ns is not None and told_ns + _OUT_OF_TURN_NS < self._last_ns and not may_be_early:
             behind_s = (self._last_ns - told_ns) / 1e9
             raise HistoryError(f"its time runs backwards by {behind_s:.3g} s: sort the entries by time")
         self._last_ns = self._last_ns + 1 if told_ns is None else max(told_ns, self._last_ns + 1)

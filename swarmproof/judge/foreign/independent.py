@@ -1,12 +1,12 @@
 """Whether a value `[a b]` is a key with its value, as `jepsen.independent` writes it, or just a pair."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable
 from typing import Any
 
 from swarmproof.judge.foreign.events import READS, Event, KeyedAnswer, PlainAnswer, is_pair
 
 
-def registers_are_keyed(events: Sequence[Event]) -> bool:
+def registers_are_keyed(events: Iterable[Event]) -> bool:
     """A read of a key names it in its call. Without calls, pairs are taken for keys."""
     events = [event for event in events if event.key is None and event.value is not None]
     if any(event.what == "cas" and _is_keyed_list(event.value) and is_pair(event.value[1]) for event in events):

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 from swarmproof.judge.foreign.error_names import ABSENT, COMPARED, error_name
 from swarmproof.judge.foreign.events import Event, is_pair
-from swarmproof.judge.foreign.independent import registers_are_keyed
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError, Operation
@@ -32,16 +31,6 @@ UNSAID: Final = object()
 
 #: Before everything else: what a key held when the history began.
 _BEFORE: Final = (-2, -1)
-
-
-def as_value(value: Any) -> str | None:
-    """Numbers and lists are their JSON, as in histories of our own; 1.0 is 1."""
-    return as_text(value)
-
-
-def keyed(events: Iterable[Event]) -> bool:
-    """Whether values are [key, value], as Jepsen writes histories of many keys."""
-    return registers_are_keyed(list(events))
 
 
 def operations(
@@ -118,7 +107,7 @@ def operations(
                 unclear += 1
         elif op == "append":
             appended.add(name)
-            made.value = as_value(value)
+            made.value = as_text(value)
         elif op == "put":
             made.value = text(value, name)
         yield made
@@ -138,17 +127,11 @@ class HeldAtFirst(JsonLines):
         self._initial = initial
 
     def __iter__(self) -> Iterator[Operation]:
-        if self._initial is None:
-            return super().__iter__()
-        return self._with_initial(super().__iter__(), self._initial)
-
-    @staticmethod
-    def _with_initial(operations: Iterator[Operation], initial: str) -> Iterator[Operation]:
         begun: set[str] = set()
-        for operation in operations:
-            if operation.key not in begun:
+        for operation in super().__iter__():
+            if self._initial is not None and operation.key not in begun:
                 begun.add(operation.key)
-                yield _written_before(operation.key, initial, -len(begun))
+                yield _written_before(operation.key, self._initial, -len(begun))
             yield operation
 
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_key_unpacked
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
+from swarmproof.judge.verdict import INVALID, SEVERITY, UNKNOWN, VALID, Check
 from swarmproof.records.histories.operations import FAIL, HistoryError
 
 
@@ -82,18 +82,14 @@ def judged_apart(
         undecided = Counter(one.reason for one in checks.values() if one.verdict == UNKNOWN)
         left_out += tuple(f"{count} of {len(parts)} keys ({reason})" for reason, count in undecided.items())
         checks = decided
-    for verdict in (INVALID, UNKNOWN):
-        found = next(((key, one) for key, one in checks.items() if one.verdict == verdict), None)
-        if found:
-            key, worst = found
-            example = worst.counterexample and {
-                **worst.counterexample,
-                "sentence": f"{key}: {worst.counterexample['sentence']}",
-            }
-            return replace(worst, reason=f"{key}: {worst.reason}", counterexample=example, not_checked=left_out)
-    key, first = next(iter(checks.items()))
-    number = f"all {len(parts)}" if len(checks) == len(parts) else f"{len(checks)} of {len(parts)}"
-    return replace(first, reason=f"{number} keys passed; {key}: {first.reason}", not_checked=left_out)
+    key, worst = max(checks.items(), key=lambda item: SEVERITY[item[1].verdict])
+    found = replace(worst, reason=f"{key}: {worst.reason}", not_checked=left_out)
+    if worst.verdict not in (INVALID, UNKNOWN):
+        number = f"all {len(parts)}" if len(checks) == len(parts) else f"{len(checks)} of {len(parts)}"
+        found.reason = f"{number} keys passed; {found.reason}"
+    elif example := worst.counterexample:
+        found.counterexample = example | {"sentence": f"{key}: {example['sentence']}"}
+    return found
 
 
 def by_key(events: Sequence[Event]) -> dict[Any, list[Event]]:

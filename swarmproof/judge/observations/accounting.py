@@ -126,13 +126,7 @@ class Accounting:
         rulings = self.rule_on(check.observations)
         check = replace(check, observations=(), rulings=(*check.rulings, *rulings[:_KEPT]))
         worst = rulings[0].effect
-        if worst not in (INVALID, UNKNOWN):
+        if worst not in (INVALID, UNKNOWN) or SEVERITY[worst] <= SEVERITY[check.verdict]:
             return check
-        if SEVERITY[worst] <= SEVERITY[check.verdict]:
-            return check
-        return replace(check, verdict=worst, reason=describe([one for one in rulings if one.effect == worst]))
-
-
-def describe(rulings: Sequence[Ruling]) -> str:
-    """Return the first few rulings as the reason of a check."""
-    return some_clauses([ruling.sentence for ruling in rulings], _NAMED)
+        deciding = [ruling.sentence for ruling in rulings if ruling.effect == worst]
+        return replace(check, verdict=worst, reason=some_clauses(deciding, _NAMED))

@@ -26,7 +26,7 @@ from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.variants import use_of
 from swarmproof.judge.checks.performance.limits import MEMORY, Limit, limit_table, read_limit, split_limit
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
+from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.judge.observations.tolerance_subjects import OF_SERVICES, unknown_subjects
 from swarmproof.records.run.run_info import EvidenceBounds
@@ -309,7 +309,7 @@ def _workloads_of(load: LoadTable) -> list[str] | None:
     if is_built_in and load.locustfile not in _SCENARIOS_WITH_HISTORY:
         return []
     workload = str(load.options.get("workload", KEYS))
-    return [workload] if workload in ESTABLISHED_BY and (is_built_in or workload != KEYS) else None
+    return [workload] if workload in installed() and (is_built_in or workload != KEYS) else None
 
 
 _MODELS: Mapping[str, type[BaseModel]] = ChainMap(

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from swarmproof.judge.checker import NIL, Checker, Recording
 from swarmproof.judge.foreign import registers
 from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.foreign.independent import registers_are_keyed
 from swarmproof.judge.judging import judge_operations
 from swarmproof.judge.verdict import Verdict
 
@@ -17,7 +18,7 @@ class KeysChecker(Checker):
         is_nil = history.initial in NIL
         operations = registers.operations(
             history.events,
-            keys_in_values=registers.keyed(history.first),
+            keys_in_values=registers_are_keyed(history.first),
             initial=None if is_nil else history.initial,
             absent=None if is_nil else history.format.absent,
             omissions=history.omissions,

@@ -9,19 +9,12 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses
+from swarmproof.judge.data.loss_counts import FinalReads, Losses
 from swarmproof.judge.foreign.events import mixed
 from swarmproof.judge.history import by_key
 from swarmproof.judge.transactions.columns import STATUS_OK, Transactions
 from swarmproof.judge.transactions.explain import shown
 from swarmproof.judge.transactions.versions import appended_twice
-from swarmproof.judge.verdict import Check
-
-__all__ = ["NAME", "check", "losses"]
-
-
-def check(history: Transactions) -> Check:
-    return losses(history).as_check()
 
 
 def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:

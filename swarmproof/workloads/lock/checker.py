@@ -27,7 +27,6 @@ from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.lock.refusals import Grant, check_refusals, is_refusal
 
 _OPERATIONS: Final = ("acquire", "release", "write", "read")
-_UNCONTENDED: Final = "no client asked for the lock while another held it, so exclusion was not tested"
 
 
 def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
@@ -37,23 +36,17 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
     if not grants:
         return answers.undecided("no client acquired the lock")
     tokens = [grant.event for grant in grants]
-    contended = _contended(grants, events)
-    if all(event.value is None for event in tokens):
-        reason = (
-            f"it had one holder at a time, {plural(len(grants), 'time')}, with {plural(contended, 'contended acquire')}"
-        )
-        return _held_twice(answers, grants, events) or (
-            answers.right(reason) if contended else answers.undecided(_UNCONTENDED)
-        )
+    is_fenced = any(event.value is not None for event in tokens)
     writes = [event for event in events if event.what == "write" and event.status == OK]
-    if wrong := _wrong_token(answers, tokens, writes):
+    if wrong := (is_fenced and _wrong_token(answers, tokens, writes)) or _held_twice(answers, grants, events):
         return wrong
-    if wrong := _held_twice(answers, grants, events):
-        return wrong
-    if not writes:
+    if is_fenced and not writes:
         return answers.undecided("no write with a token was accepted, so fencing was not tested")
-    if not contended:
-        return answers.undecided(_UNCONTENDED)
+    if not (contended := _contended(grants, events)):
+        return answers.undecided("no client asked for the lock while another held it, so exclusion was not tested")
+    if not is_fenced:
+        counts = f"{plural(len(grants), 'time')}, with {plural(contended, 'contended acquire')}"
+        return answers.right(f"it had one holder at a time, {counts}")
     reason = f"{plural(len(grants), 'token')} increased, and {plural(len(writes), 'write')} respected them"
     if any(_overlaps(grants, events)):
         return answers.right(reason, "whether two clients held a lock at once (its lease is not known)")
@@ -102,7 +95,7 @@ def _contended(grants: Iterable[Grant], events: Sequence[Event]) -> int:
     """Count the acquires that were refused during another client's hold, or that began during it and were granted."""
     held = _holds(grants, events)
     begins = [begin_ns for begin_ns, _, _ in held]
-    longest = list(accumulate(held, _ending_later))
+    longest = list(accumulate(held, partial(max, key=lambda hold: hold[1])))
     count = 0
     for event in events:
         if event.what == "acquire" and (event.status == OK or is_refusal(event)):
@@ -111,10 +104,6 @@ def _contended(grants: Iterable[Grant], events: Sequence[Event]) -> int:
                 _, until_ns, holder = longest[begun - 1]
                 count += event.call_ns < until_ns and holder.client != event.client
     return count
-
-
-def _ending_later(one: tuple[int, int, Event], other: tuple[int, int, Event]) -> tuple[int, int, Event]:
-    return other if other[1] > one[1] else one
 
 
 def _holds(grants: Iterable[Grant], events: Sequence[Event]) -> list[tuple[int, int, Event]]:
@@ -159,9 +148,8 @@ def _wrong_token(answers: Answers, grants: Sequence[Event], writes: Sequence[Eve
     return None
 
 
-def _older_after_newer(events: Iterable[Event]) -> tuple[Event, Event] | None:
+def _older_after_newer(events: Sequence[Event]) -> tuple[Event, Event] | None:
     """An operation with a lower token than one that had returned before it was called."""
-    events = list(events)
     ended = sorted(events, key=lambda event: event.return_ns or 0)
     greatest: Event | None = None
     number = 0

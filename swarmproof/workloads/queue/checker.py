@@ -65,18 +65,13 @@ def check(
         if send.status != OK:
             continue  # whoever got no answer may have been heard much later
         pair = receive.client, send.client
-        before = last.get(pair)
-        surely = before is not None and (receive.return_ns or receive.call_ns) < unanswered_ns and None not in pair
-        if (
-            in_order
-            and not disorder
-            and surely
-            and _had_ended(send, sent[before])
-            and _came_before(received[before], receive)
-        ):
+        before, last[pair] = last.get(pair), message
+        if disorder or not in_order or before is None or None in pair or end_ns(receive) >= unanswered_ns:
+            continue
+        earlier = received[before]  # a drain gives several messages in order
+        if _had_ended(send, sent[before]) and (earlier is receive or _had_ended(earlier, receive)):
             sentence = f"{said} after {before!r}, which client {send.client} had sent later"
-            disorder = answers.wrong("out of order", sentence, send, sent[before], received[before], receive)
-        last[pair] = message
+            disorder = answers.wrong("out of order", sentence, send, sent[before], earlier, receive)
     found = _lost(answers, events)
     if in_order and unanswered_ns != LARGEST:
         found.not_checked = ("the order of messages after the first receive without an answer",)
@@ -145,11 +140,6 @@ def redelivered(events: Sequence[Event]) -> int:
 def _had_ended(one: Event, other: Event) -> bool:
     """Whether the first was over when the second began."""
     return one.return_ns is not None and one.return_ns <= other.call_ns
-
-
-def _came_before(one: Event, other: Event) -> bool:
-    """Whether a consumer surely had the message of the first before; a drain gives several in order."""
-    return one is other or _had_ended(one, other)
 
 
 def _lost(answers: Answers, events: Sequence[Event]) -> Check:

@@ -111,17 +111,10 @@ def _adds(events: Sequence[Event]) -> tuple[dict[Any, Event], dict[Any, Event]]:
 
     From then on it is known to be there. Reads make more elements known.
     """
-    possible: dict[Any, Event] = {}
-    known_from: dict[Any, Event] = {}
-    for add in events:
-        if add.what != "add":
-            continue
-        name = element(add.value)
-        other = possible.get(name, add)
-        possible[name] = min(other, add, key=lambda one: (one.status == FAIL, one.call_ns))
-        if add.status == OK:
-            known_from[name] = min(known_from.get(name, add), add, key=end_ns)
-    return possible, known_from
+    adds = [event for event in reversed(events) if event.what == "add"]  # a dictionary keeps the last entry
+    possible = sorted(adds, key=lambda add: (add.status != FAIL, -add.call_ns))
+    done = sorted((add for add in adds if add.status == OK), key=end_ns, reverse=True)
+    return {element(add.value): add for add in possible}, {element(add.value): add for add in done}
 
 
 def _missing(answers: Answers, known_from: dict[Any, Event], gone: set[Any], reads: list[Event]) -> Check:

@@ -7,7 +7,7 @@ from functools import partial
 from swarmproof.core.registry import PluginError
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
-from swarmproof.judge.claims import ESTABLISHED_BY, KEYS, NO_LOST_WRITES, claim_for
+from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
 from swarmproof.judge.gaps import unless_reply_was_replaced, unproven, without_uncheckable
 from swarmproof.judge.observations.accounting import Accounting
@@ -15,7 +15,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import InjectedStatus
-from swarmproof.records.workloads import SPECS
+from swarmproof.records.workloads import SPECS, installed
 
 
 def checks(case: Case, workload: str | None = None) -> list[Check]:
@@ -74,7 +74,7 @@ def _rest_of(case: Case, checker: Checker, asked: Asked, check: Check, names: Co
 
 def _unless_unread(case: Case, workload: str, check: Check) -> Check:
     """Only complete final reads establish "no lost writes". Checks that count losses account for that themselves."""
-    establishing = ESTABLISHED_BY[workload].get(NO_LOST_WRITES, ())
+    establishing = installed()[workload].claims.get(NO_LOST_WRITES, ())
     if check.verdict != VALID or check.name not in establishing or "acknowledged_writes" in check.evidence:
         return check
     if claim_for(workload, case.stated) != NO_LOST_WRITES:
@@ -86,11 +86,10 @@ def _unless_unread(case: Case, workload: str, check: Check) -> Check:
 
 def _explained(case: Case, check: Check, checker: Checker) -> Check:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
-    if checker.name == LEDGER and "race" in check.evidence:  # no fault, and so no failover, has a part in it
-        return check
     if checker.name == LEDGER:
-        # A failover explains neither duplicates nor work that is late or was never started.
-        is_loss = check.evidence["lost"] and not (check.evidence["follows"] or check.evidence["within_s"])
+        # A failover explains neither races nor duplicates, nor work that is late or was never started.
+        facts = check.evidence
+        is_loss = "race" not in facts and facts["lost"] and not (facts["follows"] or facts["within_s"])
         return replace(check, explanation=explain_behind_application(case, f"{check.reason}.")) if is_loss else check
     if check.verdict == INVALID and (lost := check.evidence.get("lost_writes")):
         unit = check.examined.what.removesuffix("s") if check.examined else "acknowledged write"

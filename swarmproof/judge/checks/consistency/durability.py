@@ -18,7 +18,7 @@ from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.data.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
 from swarmproof.judge.data.overwritten_writes import is_unverified_after, missed_writes, overwritten
 from swarmproof.judge.findings import LOST, Finding
-from swarmproof.judge.history import APPEND, NONE, STATUS_OK, Ints
+from swarmproof.judge.history import APPEND, NEVER, NONE, STATUS_OK, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural, share
 
 NAME = "durability"
@@ -71,15 +71,8 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
         keys = tuple(history.keys[key] for key in lost)
         by_reason = losses(case)
         evidence["losses"] = [loss.to_json() for loss in by_reason]
-        return Check(
-            NAME,
-            INVALID,
-            reason,
-            evidence,
-            _plainest(case),
-            invalid_keys=keys,
-            explanation=explain_losses(case, by_reason),
-        )
+        explanation = explain_losses(case, by_reason)
+        return Check(NAME, INVALID, reason, evidence, _plainest(case), invalid_keys=keys, explanation=explanation)
     if why := next(_gaps(case, written, missing, uncovered), ""):
         return Check(NAME, UNKNOWN, why, evidence)
     return _with_overwritten_writes(case, plural(len(acknowledged), "acknowledged write"), evidence)
@@ -166,10 +159,7 @@ def _keys_not_read_back(case: Case, written: Ints, answered: Ints, nodes: Ints) 
 def _unread_writes(case: Case, acknowledged: Ints, answered: Ints) -> int:
     """Acknowledged writes that no final read of their key came after."""
     history = case.history
-    if not len(answered):
-        return 0
-    last_read = np.full(len(history.keys), np.iinfo(np.int64).min)
+    last_read = np.full(len(history.keys), -NEVER)
     np.maximum.at(last_read, history.key[answered], history.call[answered])
-    late = history.ret[acknowledged] >= last_read[history.key[acknowledged]]
-    read_at_all = last_read[history.key[acknowledged]] != np.iinfo(np.int64).min
-    return int((late & read_at_all).sum())
+    read_ns = last_read[history.key[acknowledged]]
+    return int(((read_ns != -NEVER) & (history.ret[acknowledged] >= read_ns)).sum())

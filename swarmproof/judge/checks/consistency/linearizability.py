@@ -14,6 +14,8 @@ from swarmproof.judge.counterexamples.explain import counterexample
 from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
 from swarmproof.judge.findings import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN
 from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, STATUS_OK
+from swarmproof.judge.order.linearizability import Linearizability
+from swarmproof.judge.order.sequential import Sequential
 from swarmproof.judge.transactions.contention import Touched, contended
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, lasting, plural, share
 
@@ -60,48 +62,37 @@ def _lacks_contention(case: Case) -> bool:
 
 def _answer(case: Case) -> Check:
     result = case.linearizability
-    keys = len(case.history.keys)
-    invalid_keys = tuple(case.history.keys[key] for key in result.findings)
-    unknown_keys = tuple(case.history.keys[key] for key in result.unknown)
-    evidence: dict[str, Any] = {
-        "operations": result.operations,
-        "keys": keys,
-        "keys_by_version": len(result.by_version),
-        "keys_searched": len(result.searched),
-        "invalid_keys": len(result.findings),
-        "unknown_keys": len(result.unknown),
-    }
+    extent = f"{plural(result.operations, 'operation')} on {plural(len(case.history.keys), 'key')}"
+    found = check_of_search(case, NAME, result, "linearizable", extent)
+    methods = {"keys_by_version": len(result.by_version), "keys_searched": len(result.searched)}
+    found.evidence = {"operations": result.operations} | found.evidence | methods
     if case.clock_errors_ns:
-        evidence["widened_by_s"] = round(max(case.clock_errors_ns.values()) / NS_PER_S, 6)
-    if result.findings:
-        findings = [result.findings[key] for key in sorted(result.findings)]
-        named = ", ".join(case.history.keys[finding.key] for finding in findings[:_KEYS_NAMED])
-        kinds = sorted({finding.kind for finding in findings})
-        reason = f"{share(len(findings), keys, 'key')} not linearizable ({named}{', …' if len(findings) > 3 else ''})"
-        evidence["kinds"] = kinds
-        brief = ""
-        if len(case.stale):
-            oldest_ns = int(case.stale.age_ns.max())
-            evidence |= {"stale_reads": len(case.stale), "oldest_stale_read_s": oldest_ns / NS_PER_S}
-            brief = stale_words(len(case.stale), oldest_ns)
-            reason += f": {brief}"
-        simplest = min(findings, key=lambda found: (found.kind not in _TELLING, len(found.rows), found.key))
-        return Check(
-            NAME,
-            INVALID,
-            reason,
-            evidence,
-            counterexample(case, simplest),
-            invalid_keys=invalid_keys,
-            unknown_keys=unknown_keys,
-            brief=brief,
-            explanation=explain_stale_reads(case) if brief else None,
-        )
-    if result.unknown:
-        key, why = next(iter(sorted(result.unknown.items())))
-        reason = f"{len(result.unknown)} of {plural(keys, 'key')} could not be decided; {case.history.keys[key]}: {why}"
-        return Check(NAME, UNKNOWN, reason, evidence, unknown_keys=unknown_keys)
-    if not result.operations:
-        return Check(NAME, UNKNOWN, "no key-value operation was answered", evidence)
-    reason = f"linearizable: {plural(result.operations, 'operation')} on {plural(keys, 'key')}"
-    return Check(NAME, VALID, reason, evidence)
+        found.evidence["widened_by_s"] = round(max(case.clock_errors_ns.values()) / NS_PER_S, 6)
+    if findings := result.findings.values():
+        simplest = min(findings, key=lambda finding: (finding.kind not in _TELLING, len(finding.rows), finding.key))
+        found.counterexample = counterexample(case, simplest)
+    if findings and len(case.stale):
+        oldest_ns = int(case.stale.age_ns.max())
+        found.evidence |= {"stale_reads": len(case.stale), "oldest_stale_read_s": oldest_ns / NS_PER_S}
+        found.brief = stale_words(len(case.stale), oldest_ns)
+        found.reason += f": {found.brief}"
+        found.explanation = explain_stale_reads(case)
+    return found
+
+
+def check_of_search(case: Case, name: str, result: Linearizability | Sequential, model: str, if_valid: str) -> Check:
+    """Return the verdict on the search for an order of each key under a consistency model."""
+    keys = case.history.keys
+    invalid, unknown = (tuple(keys[key] for key in sorted(found)) for found in (result.findings, result.unknown))
+    evidence: dict[str, Any] = {"keys": len(keys), "invalid_keys": len(invalid), "unknown_keys": len(unknown)}
+    verdict, reason = VALID, f"{model}: {if_valid}"
+    if invalid:
+        evidence["kinds"] = sorted({finding.kind for finding in result.findings.values()})
+        named = ", ".join(invalid[:_KEYS_NAMED]) + (", …" if len(invalid) > _KEYS_NAMED else "")
+        verdict, reason = INVALID, f"{share(len(invalid), len(keys), 'key')} not {model} ({named})"
+    elif unknown:
+        first = f"{unknown[0]}: {result.unknown[min(result.unknown)]}"
+        verdict, reason = UNKNOWN, f"{len(unknown)} of {plural(len(keys), 'key')} could not be decided; {first}"
+    elif not case.linearizability.operations:
+        verdict, reason = UNKNOWN, "no key-value operation was answered"
+    return Check(name, verdict, reason, evidence, invalid_keys=invalid, unknown_keys=unknown)

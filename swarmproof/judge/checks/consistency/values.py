@@ -3,7 +3,7 @@
 Stronger claims include it: this is only asked by itself where a plan claims no more than that no write is lost.
 """
 
-from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from swarmproof.judge.case import Case
@@ -18,10 +18,7 @@ NAME = "values"
 def check(case: Case) -> Check | None:
     if case.claim != NO_LOST_WRITES or not len(case.history):
         return None
-    return replace(_answer(case), examined=case.examined(case.history.is_read | case.history.is_write))
-
-
-def _answer(case: Case) -> Check:
+    answer = partial(Check, NAME, examined=case.examined(case.history.is_read | case.history.is_write))
     reads = int(case.history.is_read.sum())
     known = case.linearizability
     by_key = unwritten_values(case.history, known.findings, known.unknown)
@@ -32,7 +29,7 @@ def _answer(case: Case) -> Check:
         evidence["kinds"] = sorted({one.kind for one in found})
         of = f"{len(found)} of {plural(len(case.history.keys), 'key')}"
         reason = f"on {of} a read returned a value that was never written, or whose write was rejected"
-        return Check(NAME, INVALID, reason, evidence, counterexample(case, found[0]), invalid_keys=keys)
+        return answer(INVALID, reason, evidence, counterexample(case, found[0]), invalid_keys=keys)
     if not reads:
-        return Check(NAME, UNKNOWN, "nothing was read", evidence)
-    return Check(NAME, VALID, f"{plural(reads, 'read')} returned only written values", evidence)
+        return answer(UNKNOWN, "nothing was read", evidence)
+    return answer(VALID, f"{plural(reads, 'read')} returned only written values", evidence)
