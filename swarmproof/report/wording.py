@@ -142,13 +142,7 @@ def _what_clients_saw(fault: FaultRecord) -> list[str]:
 
 
 def effect_of(fault: FaultRecord) -> str:
-    """What was observed, without what came of it later and without what the fault was told."""
-    parts = [part for part in fault.observed.split("; ") if " leads term " not in part]
-    if "packets_passed" in fault.figures and len(parts) > 1:  # the final counts replace the first ones
-        del parts[0]
-    seen = "; ".join(parts)
-    told = f"{', '.join(fault.how.split())} on "
-    return f"observed on {seen.removeprefix(told)}" if fault.how and seen.startswith(told) else seen
+    return fault.effect
 
 
 def fault_line(fault: FaultRecord, at_s: float) -> str:

@@ -6,7 +6,11 @@ from importlib import import_module
 import pytest
 
 from swarmproof import judge as package
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks import liveness
+from swarmproof.judge.counterexamples.proof import Proof
+from swarmproof.judge.history import read_history
+from tests.judge.build import get, put
 
 #: Every module that the release had, and a name that it defined.
 RELEASED = {
@@ -48,3 +52,10 @@ def test_the_public_face_has_kept_its_names() -> None:
     assert {"judge", "check_history", "Limits", "Verdict", "Check"} <= set(package.__all__)
     with pytest.raises(ModuleNotFoundError):
         import_module("swarmproof.judge.never_there")
+
+
+def test_what_the_judge_no_longer_uses_still_works():
+    case = Case(read_history([put("a", 0, 1), get(None, 2, 3)]), facts={"load": {"users": 3}})
+    assert (case.load["users"], case.late_replicas) == (3, ([], []))
+    assert [Proof(case.history, 0).contradict(rows) for rows in ([1], [0, 1])] == [False, True]
+    assert not import_module("swarmproof.judge.run_events").no_events()

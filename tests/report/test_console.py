@@ -188,3 +188,11 @@ def test_figures_of_the_generator_that_are_none_are_said_to_be_unreadable(tmp_pa
     run = made.valid_run(tmp_path)
     run.update_json("run.json", {"load": {"clocks": {"w": {"shared": False, "error_s": "soon"}}}})
     assert "statistics cannot be read" in render_report(run)
+
+
+def test_the_effect_of_a_fault_does_not_depend_on_its_words():
+    first = "n1 | n2; n3 leads term 2: 1 dropped"
+    fault = FaultRecord(1, "partition", "bridge", seen_first=first, seen_later="; 9 dropped in total")
+    assert fault.effect == f"{first}; 9 dropped in total"
+    fault.figures["packets_passed"] = 0
+    assert fault.effect == "9 dropped in total"

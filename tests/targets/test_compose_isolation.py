@@ -16,7 +16,7 @@ from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.schema import load_plan, parse_plan
 from swarmproof.systems.compose import config
 from swarmproof.systems.compose.engine import EngineError, find_engine
-from swarmproof.systems.compose.files.definition import Definition
+from swarmproof.systems.compose.files.definition import Definition, NotIsolatable
 from swarmproof.systems.compose.files.isolation import isolate
 from swarmproof.systems.compose.files.mounts import archive
 from swarmproof.systems.compose.logs import copy_redacted
@@ -280,6 +280,13 @@ def unprivileged_folder():
         os.seteuid(user)
 
 
+def test_a_refusal_belongs_to_its_service_whatever_the_others_are_called(tmp_path):
+    services = {"web": {"image": "a", "deploy": {"unknown": 1}}, "web.deploy": {"image": "b"}}
+    with pytest.raises(NotIsolatable) as refused:
+        Definition(model({}) | {"services": services}, tmp_path, {})
+    assert list(refused.value.services) == ["web"]
+
+
 @pytest.mark.parametrize("mounted", [".", "pgdata"])
 @pytest.mark.parametrize("unreadable", ["pgdata", "pgdata/table"])
 def test_an_unreadable_folder_can_start_empty(mounted, unreadable):
@@ -288,8 +295,11 @@ def test_an_unreadable_folder_can_start_empty(mounted, unreadable):
         (home / "pgdata/table").write_text("rows")
         (home / unreadable).chmod(0)
         given = model({"volumes": [bind(home / mounted)]})
-        with pytest.raises(ValueError, match=r'empty = \["pgdata"\]'):
+        with pytest.raises(NotIsolatable, match=r'empty = \["pgdata"\]') as refused:
             Definition(given, home, {})
+        assert [(problem.service, problem.empty) for problem in refused.value.problems] == [
+            (*given["services"], "pgdata")
+        ]
         with pytest.raises(ValueError, match=r"^empty: .*pgdate"):
             Definition(given, home, {}, empty=["pgdate"])
         definition = Definition(given, home, {}, empty=["pgdata"])

@@ -165,7 +165,7 @@ def _fit(model: Model, folder: Path, hint: str) -> _Fitted:
             images = selection.existing_images(rest, selection.engine_has_image)
             Definition(selection.with_images(rest, images), folder, {}, empty=empty)
         except NotIsolatable as refused:
-            folders = set(re.findall(r'add empty = \["(.*?)"\]', " ".join(refused.problems))) - {".", *empty}
+            folders = {problem.empty for problem in refused.problems} - {"", ".", *empty}
             spare = [name for name in refused.services if _can_spare(name, services, hint)]
             if folders:
                 empty += sorted(folders)

@@ -185,7 +185,8 @@ class ActiveFault:
                 deadline = min(deadline, time.monotonic() + self.fault.effect_within_s + exit_lag_s)
             time.sleep(LOOK_AGAIN_S)
         self._injected_at = time.monotonic()
-        record.observed = "; ".join(text for text in seen if text)
+        record.observed = record.seen_first = "; ".join(text for text in seen if text)
+        record.seen_later = ""
         if seen and all(seen):
             record.took_effect = True
             # Nobody knows when a command of the user's took effect; it may go on long after that.
@@ -299,7 +300,7 @@ class ActiveFault:
             join(thread)
         with self._lock:
             self.record.healed_ns = self._injection.over_ns or time.monotonic_ns()
-            self.record.observed += more + self._injection.memory.get("after", "")
+            self._add_observed(more + self._injection.memory.get("after", ""))
             self.record.observed = self.record.observed.removeprefix("; ")
             if problems:
                 self.record.error = "; ".join([*([self.record.error] if self.record.error else []), *problems])
@@ -338,8 +339,12 @@ class ActiveFault:
 
     def _report(self, event: str) -> None:
         with self._lock:
-            self.record.observed += f"; {event}"
+            self._add_observed(f"; {event}")
         self._say(event)
+
+    def _add_observed(self, text: str) -> None:
+        self.record.observed += text
+        self.record.seen_later += text
 
     def _describe(self) -> str:
         record = self.record

@@ -64,6 +64,18 @@ class FaultRecord:
     toxic_names: list[str] = field(default_factory=list)
     #: The load ended before the fault had run its course.
     ended_early: bool = False
+    #: The parts of `observed` but the election: the evidence of the effect, and what followed. Read them as `effect`.
+    seen_first: str = ""
+    seen_later: str = ""
+
+    @property
+    def effect(self) -> str:
+        """What was observed, apart from a new leader. The final counts of packets replace the first ones."""
+        has_final_counts = "packets_passed" in self.figures
+        if not (self.seen_first or self.seen_later):
+            return old_texts.fault_effect(self.observed, self.how, has_final_counts=has_final_counts)
+        first = "" if has_final_counts and self.seen_later else self.seen_first
+        return (first + self.seen_later).removeprefix("; ")
 
     @property
     def members(self) -> list[str]:
@@ -144,7 +156,7 @@ def _record_in(line: str) -> FaultRecord | None:
     lists = (record.not_recovered, record.chosen_names, record.toxic_names)
     numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))
     fit = (
-        all(isinstance(text, str) for text in texts)
+        all(isinstance(text, str) for text in (*texts, record.seen_first, record.seen_later))
         and all(isinstance(time, int) for time in times if time is not None)
         and all(isinstance(names, list) and all(isinstance(name, str) for name in names) for names in lists)
         and all(isinstance(flag, bool) for flag in flags)

@@ -22,6 +22,14 @@ def toxic_names(how: str) -> list[str]:
     return [name for name in names if name != "from"]
 
 
+def fault_effect(observed: str, how: str, *, has_final_counts: bool) -> str:
+    """Return a fault's `observed` without the election, its first counts of packets, and its repeated settings."""
+    parts = [part for part in observed.split("; ") if " leads term " not in part]
+    seen = "; ".join(parts[1:] if has_final_counts and len(parts) > 1 else parts)
+    settings = f"{', '.join(how.split())} on "
+    return f"observed on {seen.removeprefix(settings)}" if how and seen.startswith(settings) else seen
+
+
 def service_that_died(death: str) -> str:
     """Return the subject of a sentence in `unexpected_deaths`."""
     return death.partition(" ")[0]

@@ -174,6 +174,8 @@ def test_a_killed_leader_gives_the_figures_of_the_outage(
     assert first_ack_s is not None
     assert 0 < new_leader_s <= first_ack_s + 0.1, "the nodes are asked, so it may be known a moment later"
     assert f"{final.after['leader']} leads term {final.after['term']}" in final.observed
+    assert final.seen_first
+    assert final.effect.split("; ") == [part for part in final.observed.split("; ") if "leads term" not in part]
     seen.history.close()
     (probe,) = list(read_operations(run))
     assert (probe.key, probe.op, probe.status) == (PROBE_KEY, "put", "ok")

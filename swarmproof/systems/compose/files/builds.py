@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.systems.compose.cli import Model, literal
+from swarmproof.systems.compose.files.refusal import Refusal
 
 _VARIABLE: Final = re.compile(r"\$(?:(\w+)|\{(\w+)(?::?([-+])([^}]*))?\})")
 
@@ -25,16 +26,17 @@ def built_tags(model: Model, projects: Collection[str]) -> dict[str, set[str]]:
     return tags
 
 
-def refusals(model: Model, tags: Mapping[str, set[str]]) -> Iterator[str]:
+def refusals(model: Model, tags: Mapping[str, set[str]]) -> Iterator[Refusal]:
     """Such a build would silently use an outdated image, or pull somebody else's of that name."""
     for name, entry in model["services"].items():
         used = _images_used(entry["build"]) - tags[name] if "build" in entry else set()
         for image in sorted(used):
             if other := next((other for other, built in tags.items() if image in built), None):
                 is_named = short_name(model["services"].get(other, {}).get("image", "")) == image
-                yield (
+                yield Refusal(
                     f"services.{name}.build uses the image {image}, which the run cannot build without replacing yours "
-                    f"(run `docker compose build {other}`{'' if is_named else f', and give {other} `image: {image}`'})"
+                    f"(run `docker compose build {other}`{'' if is_named else f', and give {other} `image: {image}`'})",
+                    name,
                 )
 
 

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.systems.compose.cli import Model, read_whole_model
 from swarmproof.systems.compose.files import policy
+from swarmproof.systems.compose.files.refusal import Refusal
 
 #: How a container addresses this machine.
 GATEWAYS: Final = ("host.docker.internal", "host.containers.internal", "172.17.0.1")
@@ -90,14 +91,15 @@ class RealStack:
         """As a program on this machine would use them."""
         return self._addresses(text, [_LOOPBACK, *map(re.escape, self._hosts)])
 
-    def refusals(self, model: Model) -> Iterator[str]:
+    def refusals(self, model: Model) -> Iterator[Refusal]:
         """Settings that make a container of the run connect to a published port of the real stack."""
         for name, entry in model["services"].items():
             aliases = re.findall(r"([\w.-]+)[=:]host-gateway", str(entry.get("extra_hosts")))
             hosts = [re.escape(host) for host in (*GATEWAYS, *aliases, *self._hosts)]
             for key in (key for key in entry if key not in policy.DROPPED):
                 for text, service, port in self._addresses(json.dumps([entry[key], *_joined(entry[key])]), hosts):
-                    yield f"services.{name}.{key} has {text}, which is the real {service} (use {service}:{port})"
+                    why = f"has {text}, which is the real {service} (use {service}:{port})"
+                    yield Refusal(f"services.{name}.{key} {why}", name)
 
     def check_command(self, text: str, *, knows_project: bool) -> None:
         """`knows_project`: it runs with the run's COMPOSE_PROJECT_NAME. Errors: ValueError."""

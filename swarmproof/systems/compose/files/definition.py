@@ -14,6 +14,7 @@ from swarmproof.systems.compose.cli import Model, literal
 from swarmproof.systems.compose.container import RestartPolicy
 from swarmproof.systems.compose.files import builds, mounts, networks, policy
 from swarmproof.systems.compose.files.bypass import RealStack
+from swarmproof.systems.compose.files.refusal import Refusal
 
 STARTED: Final = "service_started"
 COMPLETED: Final = "service_completed_successfully"
@@ -28,12 +29,12 @@ _LASTING_NAME: Final = re.compile(r"(^|[-_.])(worker|server|service|consumer|sch
 class NotIsolatable(ValueError):
     """`problems`: each begins with its path in the file. `services`: those that have one, each with its first."""
 
-    def __init__(self, problems: Sequence[str], names: Collection[str]) -> None:
+    def __init__(self, problems: Sequence[Refusal], names: Collection[str]) -> None:
         self.problems = list(dict.fromkeys(problems))
         self.services: dict[str, str] = {}
         for problem in self.problems:
-            if owners := [name for name in names if problem.startswith(f"services.{name}.")]:
-                self.services.setdefault(max(owners, key=len), problem)
+            if problem.service:
+                self.services.setdefault(problem.service, problem)
         text = some_clauses(self.problems, _SHOWN_PROBLEMS)
         advice = "Change that in an override file (`files`), where `!reset` removes a setting"
         if 0 < len(self.services) < len(names):

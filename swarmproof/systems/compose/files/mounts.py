@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.systems.compose.cli import Model, literal
+from swarmproof.systems.compose.files.refusal import Refusal
 
 MAX_COPY_BYTES: Final = 1024**3
 MAX_ENTRIES: Final = 500_000
@@ -44,33 +45,30 @@ def replaced_folders(model: Model, empty: Collection[Path]) -> list[Path]:
     return list(dict.fromkeys(found))
 
 
-def refusals(model: Model, home: Path, empty: Collection[Path]) -> Iterator[str]:
+def refusals(model: Model, home: Path, empty: Collection[Path]) -> Iterator[Refusal]:
     replaced, places = replaced_folders(model, empty), {}
-    for at, mount in _mounts(model):
+    for service, mount in _mounts(model):
+        at = f"services.{service}.volumes"
         if mount["type"] == "bind":
-            places[source_of(mount), source_of(mount) in replaced] = at
+            places[source_of(mount), source_of(mount) in replaced] = at, service
         elif mount["type"] not in ("image", "tmpfs", "volume"):
-            yield f"{at} (type {mount['type']}) is not supported"
+            yield Refusal(f"{at} (type {mount['type']}) is not supported", service)
     for section in ("configs", "secrets"):
         for name, entry in model.get(section, {}).items():
             if entry.get("file"):
-                places[source_of({"source": entry["file"]}), False] = f"{section}.{name}.file"
-    for (source, is_copied), at in places.items():
+                places[source_of({"source": entry["file"]}), False] = f"{section}.{name}.file", ""
+    for (source, is_copied), (at, service) in places.items():
         try:
             problem = _problem(source, is_copied, empty if is_copied else ())
+            folder = source if problem == _TOO_LARGE else None
         except OSError as error:
             problem = f"cannot be read: {error.filename}: {error.strerror}"
-            if is_copied:
-                problem += _suggest_empty(_data_folder(source, Path(error.filename or source)), home)
-        if problem == _TOO_LARGE:
-            problem += _suggest_empty(source, home)
+            folder = _data_folder(source, Path(error.filename or source)) if is_copied else None
+        to_empty = os.path.relpath(folder, os.path.realpath(home)) if folder else ""
+        if to_empty:
+            problem += f' (to start without its contents, add empty = ["{to_empty}"] to the plan\'s [[target]])'
         if problem:
-            yield f"{at} ({source}) {problem}"
-
-
-def _suggest_empty(folder: Path, home: Path) -> str:
-    name = os.path.relpath(folder, os.path.realpath(home))
-    return f' (to start without its contents, add empty = ["{name}"] to the plan\'s [[target]])'
+            yield Refusal(f"{at} ({source}) {problem}", service, to_empty)
 
 
 def _data_folder(source: Path, unreadable: Path) -> Path:
@@ -83,7 +81,7 @@ def _data_folder(source: Path, unreadable: Path) -> Path:
 def _mounts(model: Model) -> Iterator[tuple[str, Model]]:
     for name, service in model.get("services", {}).items():
         for mount in service.get("volumes", ()):
-            yield f"services.{name}.volumes", mount
+            yield name, mount
 
 
 def _problem(source: Path, is_copied: bool, empty: Collection[Path]) -> str:

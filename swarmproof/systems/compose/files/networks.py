@@ -7,6 +7,7 @@ from urllib.parse import quote
 
 from swarmproof.systems.compose.cli import Model, literal
 from swarmproof.systems.compose.engine import EngineError, find_engine
+from swarmproof.systems.compose.files.refusal import Refusal
 
 #: The bridge driver ignores options without it.
 _PREFIX: Final = "com.docker.network."
@@ -34,11 +35,12 @@ def with_external_settings(model: Model) -> Model:
     return model | {"networks": networks}
 
 
-def refusals(model: Model) -> Iterator[str]:
+def refusals(model: Model) -> Iterator[Refusal]:
     for name, entry in model.get("networks", {}).items():
         for option in _options(entry or {}):
             if option not in (*_KEPT, *_DROPPED):
-                yield f"networks.{name}.driver_opts ({_PREFIX}{option}) is not supported, and may be a restriction"
+                at = f"networks.{name}.driver_opts ({_PREFIX}{option})"
+                yield Refusal(f"{at} is not supported, and may be a restriction")
 
 
 def settings_for_copy(entry: Model) -> Model:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 from swarmproof.systems.compose.cli import Model
+from swarmproof.systems.compose.files.refusal import Refusal
 
 
 def _words(text: str) -> frozenset[str]:
@@ -73,25 +74,29 @@ _REASONS: Final = {
 }
 
 
-def refusals(model: Model) -> Iterator[str]:
+def refusals(model: Model) -> Iterator[Refusal]:
     """Each setting that cannot be isolated, with its path in the file. Mounts are checked in `mounts`."""
-    yield from _check("", model, _TOP)
+    yield from map(Refusal, _check("", model, _TOP))
     for section, keys in _SECTIONS.items():
         rules: _Rules = {"driver": lambda value: value in ("bridge", "overlay")} if section == "networks" else {}
         for name, entry in model.get(section, {}).items():
-            yield from _check(f"{section}.{name}.", entry, keys, rules)
+            yield from map(Refusal, _check(f"{section}.{name}.", entry, keys, rules))
     for name, service in model.get("services", {}).items():
-        at, deploy = f"services.{name}.", service.get("deploy") or {}
-        yield from _check(at, service, _KEPT | DROPPED | _REWRITTEN | {"post_start", "pre_stop"}, _VALUES)
-        yield from build_refusals(name, service)
-        yield from _check(f"{at}deploy.", deploy, _DEPLOY)
-        for kind, resources in deploy.get("resources", {}).items():
-            yield from _check(f"{at}deploy.resources.{kind}.", resources, _words("cpus memory pids"))
-        for network, endpoint in service.get("networks", {}).items():
-            yield from _check(f"{at}networks.{network}.", endpoint, _ENDPOINT)
-        for key in ("post_start", "pre_stop"):
-            for hook in service.get(key, ()):
-                yield from _check(f"{at}{key}.", hook, _HOOK)
+        yield from (Refusal(text, name) for text in _check_service(name, service))
+
+
+def _check_service(name: str, service: Model) -> Iterator[str]:
+    at, deploy = f"services.{name}.", service.get("deploy") or {}
+    yield from _check(at, service, _KEPT | DROPPED | _REWRITTEN | {"post_start", "pre_stop"}, _VALUES)
+    yield from build_refusals(name, service)
+    yield from _check(f"{at}deploy.", deploy, _DEPLOY)
+    for kind, resources in deploy.get("resources", {}).items():
+        yield from _check(f"{at}deploy.resources.{kind}.", resources, _words("cpus memory pids"))
+    for network, endpoint in service.get("networks", {}).items():
+        yield from _check(f"{at}networks.{network}.", endpoint, _ENDPOINT)
+    for key in ("post_start", "pre_stop"):
+        for hook in service.get(key, ()):
+            yield from _check(f"{at}{key}.", hook, _HOOK)
 
 
 def build_refusals(name: str, service: Model) -> Iterator[str]:
