@@ -1,7 +1,7 @@
 """Which operations a fault can be felt in: those of the clients of its target, not of other servers in the run."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.registry import Registry
@@ -25,121 +25,90 @@ class Affected(NamedTuple):
     in_history: bool
 
 
-class _Target(NamedTuple):
-    name: str
-    kind: str
-    members: frozenset[str]
-    ports: frozenset[int]
-    is_cluster: bool
-    #: Whether it may be in use: a target depends on it, `[load] env` refers to it, or the plan fixes its ports.
-    is_shared: bool
-    dependencies: Sequence[str]
-    #: The first word of its clients' operation names; "" if unknown, as for a command.
-    protocol: str
-
-
 class Clients:
     """Who talks to whom in a run, from its run.json and the `names` of all operations that ended in it."""
 
     def __init__(self, facts: Mapping[str, Any], names: Sequence[str]) -> None:
         self._names = tuple(names)
         info = RunInfo.from_json(facts)
-        self._targets = _targets_in(info)
-        ports = _ports(info.load.host or "")
-        self._loaded = [target for target in self._targets if target.ports & ports]
-        self._addressed = tuple(self._loaded)
-        clusters = [target for target in self._targets if target.is_cluster]
+        self._targets, self._tables = info.targets, info.stored_plan.target
+        self._addressed = {target.name for target in self._listening_at(info.load.host or "")}
+        clusters = {target.name for target in self._targets if target.cluster}
+        clusters = clusters if len(clusters) > 1 else set()
+        written = clusters.intersection(info.final_reads)
+        self._loaded = self._addressed | written if self._addressed else set()
         #: Of several clusters, the names of those that the users did not address. The history is not about them.
-        self.other_clusters: set[str] = set()
-        if len(clusters) > 1:
-            written = [one for one in clusters if one.name in info.final_reads]
-            self._loaded += written if self._loaded else []
-            self.other_clusters = {one.name for one in clusters if one not in (*self._loaded, *written)}
-        self._other_nodes = {name for one in clusters if one.name in self.other_clusters for name in one.members}
+        self.other_clusters = clusters - self._addressed - written
+        # A cluster may be in use if the plan fixes its ports, a target depends on it, or `[load] env` refers to it.
+        self._unused = self.other_clusters - {table.name or table.kind for table in self._tables if table.ports}
+        self._unused -= {name for target in self._targets for name in target.depends_on}
+        self._unused -= {target.name for target in self._targets if target.in_load_env}
 
     def is_elsewhere(self, fault: FaultRecord) -> bool:
         """Whether it hit only `other_clusters`."""
-        return bool(fault.members) and self._other_nodes.issuperset(fault.members)
+        nodes = {name for target in self._targets if target.name in self.other_clusters for name in _members(target)}
+        return bool(fault.members) and nodes.issuperset(fault.members)
 
     def is_behind_a_service(self, fault: FaultRecord) -> bool:
         """Whether the users address another target, and so reach what it hit only through that."""
-        return bool(self._addressed) and not any(target in self._addressed for target in self._hit_by(fault))
+        return bool(self._addressed) and not any(target.name in self._addressed for target in self._hit_by(fault))
 
     def is_on_the_way(self, fault: FaultRecord) -> bool:
         """Whether the users address what it hit, or a target that depends on that, directly or through others."""
-        names = {target.name for target in self._addressed}
+        names = set(self._addressed)
         for _ in self._targets:
-            names |= {name for target in self._targets if target.name in names for name in target.dependencies}
+            names |= {name for target in self._targets if target.name in names for name in target.depends_on}
         return any(target.name in names for target in self._hit_by(fault))
 
     def hit_all_behind(self, fault: FaultRecord, addresses: Iterable[str]) -> bool:
         """Whether it hit every member of a target that has the port of one of these addresses."""
-        chosen, ports = set(fault.members), _ports(",".join(addresses))
-        return any(target.members <= chosen and target.ports & ports for target in self._targets)
+        return any(_members(target) <= set(fault.members) for target in self._listening_at(",".join(addresses)))
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""
         hit = self._hit_by(fault)
-        return bool(hit) and all(map(self._is_unused, hit))
+        return bool(hit) and all(target.name in self._unused for target in hit)
 
     def affected_by(self, fault: FaultRecord) -> Affected:
         """The operations of the clients of those that were hit."""
         if not self._targets:  # nobody says what there was: the history, if there is one, is what faults are about
-            of_history = self._of(WITH_HISTORY)
-            return Affected(of_history or self._names, True)
+            return Affected(self._of(WITH_HISTORY) or self._names, True)
         hit = self._hit_by(fault)
         if fault.kind == COMMAND and not hit:  # it may have done anything to anybody
             return Affected(self._names, self._names == self._of(WITH_HISTORY))
-        hit = [target for target in hit if not self._is_unused(target)]
+        hit = [target for target in hit if target.name not in self._unused]
         found = {name for target in hit for name in self._operations_of(target)}
         operations = tuple(name for name in self._names if name in found)
         if operations:
-            return Affected(operations, operations == self._of(WITH_HISTORY, operations))
-        return Affected((), bool(hit) and all(target.protocol == WITH_HISTORY for target in hit))
+            return Affected(operations, found.issubset(self._of(WITH_HISTORY)))
+        return Affected((), bool(hit) and all(_protocol(target) == WITH_HISTORY for target in hit))
 
-    def _hit_by(self, fault: FaultRecord) -> list[_Target]:
-        chosen = set(fault.members)
-        return [target for target in self._targets if target.members & chosen]
+    def _hit_by(self, fault: FaultRecord) -> list[TargetInfo]:
+        return [target for target in self._targets if _members(target).intersection(fault.members)]
 
-    def _is_unused(self, target: _Target) -> bool:
-        return target.name in self.other_clusters and not target.is_shared
+    def _listening_at(self, addresses: str) -> Iterator[TargetInfo]:
+        for target in self._targets:
+            probes = (str(table.ready) for table in self._tables if (table.name or table.kind) == target.name)
+            probed = (probe for probe in probes if probe.startswith("tcp:"))  # `log:80` is no address
+            if _ports(",".join([target.address, *target.published, *probed])) & _ports(addresses):
+                yield target
 
-    def _operations_of(self, target: _Target) -> Sequence[str]:
-        if len(self._targets) == 1:
+    def _operations_of(self, target: TargetInfo) -> Sequence[str]:
+        if len(self._targets) == 1 or target.name in self._loaded:
             return self._names
-        if loaded := self._loaded:
+        if loaded := [other for other in self._targets if other.name in self._loaded]:
             # One address for all users. Anything may be behind an application; our own servers call nobody.
-            is_used = target in loaded or any(
-                other.kind == COMMAND or other.dependencies for other in (target, *loaded)
-            )
-            return self._names if is_used else ()
-        others = [other for other in self._targets if other is not target and not self._is_unused(other)]
-        theirs = {name for other in others if other.protocol for name in self._of(other.protocol)}
+            return self._names if any(other.kind == COMMAND or other.depends_on for other in (target, *loaded)) else ()
+        others = [other for other in self._targets if other is not target and other.name not in self._unused]
+        theirs = {name for protocol in map(_protocol, others) if protocol for name in self._of(protocol)}
         return [name for name in self._names if name not in theirs]
 
-    def _of(self, protocol: str, names: Sequence[str] | None = None) -> tuple[str, ...]:
-        return tuple(name for name in (self._names if names is None else names) if name.startswith(f"{protocol} "))
+    def _of(self, protocol: str) -> tuple[str, ...]:
+        return tuple(name for name in self._names if name.startswith(f"{protocol} "))
 
 
-def _targets_in(info: RunInfo) -> list[_Target]:
-    tables = info.stored_plan.target
-    ready = {table.name or table.kind: str(table.ready or "") for table in tables}
-    ready = {name: probe for name, probe in ready.items() if probe.startswith("tcp:")}  # `log:80` is no address
-    shared = {table.name or table.kind for table in tables if table.ports}
-    shared.update(name for one in info.targets for name in one.depends_on)
-    return [
-        _Target(
-            target.name,
-            target.kind,
-            frozenset([member.name for member in target.members] or [target.name]),  # an external one has none
-            _ports(",".join([target.address, *target.published])) | _ports(ready.get(target.name, "")),
-            protocol=_protocol(target),
-            is_cluster=target.cluster,
-            is_shared=target.name in shared or target.in_load_env,
-            dependencies=target.depends_on,
-        )
-        for target in info.targets
-    ]
+def _members(target: TargetInfo) -> set[str]:
+    return {member.name for member in target.members} or {target.name}  # an external one has none
 
 
 def _protocol(target: TargetInfo) -> str:

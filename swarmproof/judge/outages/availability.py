@@ -29,35 +29,26 @@ _TICK_S: Final = 1e-6
 _FAILING: Final = frozenset({Ending.FAILED, Ending.NO_RESPONSE})
 
 
-class Failures(NamedTuple):
-    """A burst of failed requests. Timeouts are dated when they were sent: giving up says nothing about the server."""
+class Sign(NamedTuple):
+    """A burst of requests that failed or stalled, and from when to when that may show an outage."""
 
     first_s: float
     last_s: float
     requests: float
-    #: When the last of them was sent, and when it ended.
+    #: When the last of them was sent, and when it was answered or given up.
     sent_s: float
     ended_s: float
-    is_timeout: bool = False
-
-
-class Wait(NamedTuple):
-    """Stalled requests, and the part of their wait in which nothing succeeded and a response was overdue."""
-
-    first_s: float
-    last_s: float
-    requests: float
-    sent_s: float
-    took_s: float
-    ending: int
+    #: How a wait ended; None for a failure.
+    ending: int | None = None
+    has_stalled: bool = False
 
     @property
-    def ended_s(self) -> float:
-        """When they were answered or given up."""
-        return self.sent_s + self.took_s
+    def took_s(self) -> float:
+        """The response time."""
+        return self.ended_s - self.sent_s
 
 
-def count_of(bursts: Iterable[Failures | Wait]) -> int:
+def count_of(bursts: Iterable[Sign]) -> int:
     """Count the requests of some bursts."""
     return round(sum(burst.requests for burst in bursts))
 
@@ -198,11 +189,11 @@ class Availability(Timeline):
         ok, failed = self.counts(first, stop)
         return self.histogram(first, stop, SERVICE).percentile_us(50) / US_PER_S if ok > failed else 0.0
 
-    def failures_in(self, begin_s: float, end_s: float) -> list[Failures]:
+    def failures_in(self, begin_s: float, end_s: float) -> list[Sign]:
         """Return the failures that began in this period."""
         return self.failures[bisect_left(self.failures, (begin_s,)) : bisect_left(self.failures, (end_s,))]
 
-    def waits_in(self, begin_s: float, end_s: float) -> list[Wait]:
+    def waits_in(self, begin_s: float, end_s: float) -> list[Sign]:
         """Return the waits that began in this period."""
         return self.waits[bisect_left(self.waits, (begin_s,)) : bisect_left(self.waits, (end_s,))]
 
@@ -239,21 +230,23 @@ class Availability(Timeline):
             self.latency.abandoned_in(name or "", at_s) for name in self.request_names for at_s in seconds
         )
 
-    def _failures(self, burst: Burst, stalled_s: float) -> Failures:
+    def _failures(self, burst: Burst, stalled_s: float) -> Sign:
+        """Timeouts are dated when they were sent: giving up says nothing about the server."""
         last = burst.last_sent_s, burst.last_ended_s
         if _took_s(burst) <= stalled_s:
-            return Failures(burst.first_ended_s, burst.last_ended_s, burst.requests, *last)
+            return Sign(burst.first_ended_s, burst.last_ended_s, burst.requests, *last)
         first_s = burst.first_sent_s + self.usual_s
         last_s = max(first_s, burst.last_sent_s + 2 * self.blur_s)
-        return Failures(first_s, last_s, burst.requests, *last, is_timeout=True)
+        return Sign(first_s, last_s, burst.requests, *last, has_stalled=True)
 
-    def _waits(self, burst: Burst) -> Iterator[Wait]:
+    def _waits(self, burst: Burst) -> Iterator[Sign]:
+        """Yield the parts of a wait in which nothing succeeded and a response was overdue."""
         for sent_s, ended_s in ((burst.first_sent_s, burst.first_ended_s), (burst.last_sent_s, burst.last_ended_s)):
             # Responses that were already on their way do not show that the server still worked.
             overdue_s = min(sent_s + self.in_flight_s + 2 * self.blur_s, ended_s)
             first_s = max(sent_s + self.usual_s, self.successes.before(overdue_s) + _TICK_S)
             last_s = min(ended_s, self.successes.after(overdue_s) - self.usual_s)
-            yield Wait(first_s, max(first_s, last_s), burst.requests, sent_s, ended_s - sent_s, burst.ending)
+            yield Sign(first_s, max(first_s, last_s), burst.requests, sent_s, ended_s, burst.ending, has_stalled=True)
 
     def _flowing(self, stalled: Sequence[Burst]) -> Iterator[tuple[float, float, float]]:
         """Yield a success for each second in which only streams got data, unless new requests failed or hung."""

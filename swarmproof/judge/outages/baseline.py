@@ -1,7 +1,6 @@
-"""Compares counts of requests with a baseline. It reads no records, so a run can also ask while its load goes on."""
+"""Compares counts of requests with a baseline."""
 
 import math
-from enum import Enum, auto
 from typing import Final, NamedTuple
 
 #: By chance, a G statistic exceeds the first once in 100,000 times, and the second once in 100.
@@ -23,26 +22,17 @@ class Counts(NamedTuple):
         return self.failed / (self.ok + self.failed) if self.failed else 0.0
 
 
-class Recovered(Enum):
-    YES = auto()
-    NO = auto()
-    UNDECIDED = auto()
-
-
-def recovered(baseline: Counts, closing: Counts) -> Recovered:
-    """Decide whether the requests of a closing window show a recovery. More requests can decide an undecided case.
+def shows_recovery(baseline: Counts, closing: Counts) -> bool:
+    """Whether the requests of a closing window show a recovery.
 
     It takes a success. Failures beyond twice the usual share must be possible by chance, and rule out a server that
     has lost half of its successes.
     """
     excess_g = g_statistic(baseline, closing) if closing.share > tolerated_share(baseline) else 0.0
-    if excess_g > MIN_G:
-        return Recovered.NO
     half_lost = (1 + baseline.share) / 2
     if not closing.ok or closing.share >= half_lost or excess_g > _DOUBTFUL_G:
-        return Recovered.UNDECIDED
-    is_usual = closing.share <= 2 * baseline.share + MIN_SHARE
-    return Recovered.YES if is_usual or _deviance(closing, half_lost) > _DOUBTFUL_G else Recovered.UNDECIDED
+        return False
+    return closing.share <= 2 * baseline.share + MIN_SHARE or _deviance(closing, half_lost) > _DOUBTFUL_G
 
 
 def tolerated_share(usual: Counts) -> float:

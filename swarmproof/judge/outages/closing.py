@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from swarmproof.judge.outages.availability import HANGS_S, Availability, count_of
-from swarmproof.judge.outages.baseline import Counts, Recovered, recovered
+from swarmproof.judge.outages.baseline import Counts, shows_recovery
 from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, Impact
 from swarmproof.judge.outages.incidents import ALL_NAMES, RARE_NAMES, subjects_of, working_names
 from swarmproof.judge.outages.periods import FAILED, LUCK, MIN_FAILURES, TOO_RARE, Incident, successes_needed
@@ -72,7 +72,7 @@ def _unexplained(
     failures = [burst for burst in line.failures_in(since_s, line.end_s) if burst not in explained]
     failures = [burst for burst in failures if burst.ended_s < line.end_s]  # the others were cut off, or of `on_stop`
     closing = Counts(round(line.successes.between(since_s, math.inf)), count_of(failures))
-    if not failures or recovered(line.usual, closing) is Recovered.YES:
+    if not failures or shows_recovery(line.usual, closing):
         return None
     if line.successes.between(failures[-1].last_s, math.inf) >= max(_IN_A_ROW, successes_needed(line, failures, LUCK)):
         return None

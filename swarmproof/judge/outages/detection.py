@@ -9,10 +9,10 @@ from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.outages.availability import HANGS_S, Availability, Wait, count_of
+from swarmproof.judge.outages.availability import HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import tolerated_share
 from swarmproof.judge.outages.periods import IDLE, Incident, Period, failures_within, outages_around
-from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
+from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
 from swarmproof.records.measurements.bursts import Ending
@@ -127,7 +127,7 @@ class Impact:
 
     def script_cause(self, latency: LatencyStore, name: str) -> ScriptCause | None:
         """Return how the script may have prolonged an outage of this name; None if it cannot have."""
-        return Reconnects(latency, name, self.stop).cause(self.begin_s, self.healed_s, self.deadline_s, self.restarts_s)
+        return script_cause(latency, name, (self.begin_s, self.stop), (self.healed_s, self.deadline_s), self.restarts_s)
 
     @property
     def deadline_s(self) -> float:
@@ -235,11 +235,11 @@ def _troubles(line: Availability, impact: Impact) -> Iterator[Period]:
     if not line.usual.failed:  # users that wait for a timeout send too little to make up a share of the requests
         during = line.failures_in(impact.first, min(impact.healed_s, impact.stop))
         limit = tolerated_share(line.usual)
-        yield from (burst[:2] for burst in during if burst.is_timeout or line.at(int(burst.first_s)).share > limit)
+        yield from (burst[:2] for burst in during if burst.has_stalled or line.at(int(burst.first_s)).share > limit)
     yield from (wait[:2] for wait in waits_after_fault(line, impact))
 
 
-def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Wait]:
+def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
     """Yield the waits that are outages. The longer ago the fault, the more likely is a request merely slow."""
     delay_s = 0.0
     if only_slows(impact.fault):

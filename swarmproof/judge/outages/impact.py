@@ -37,7 +37,7 @@ from swarmproof.judge.outages.incidents import (
     working_names,
 )
 from swarmproof.judge.outages.periods import FAILED, HUNG, LATE_S, TOO_RARE, Incident, narrowed, outages_around
-from swarmproof.judge.outages.stalls import stalls_of
+from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
@@ -79,7 +79,7 @@ def impacts_of(
 
     subjects, disturbed = subjects_of(latency), [(impact.begin_s, impact.healed_s) for impact in impacts]
     for name in tracked("analysing outages", request_names(latency)):
-        stalls = [stall for stall in stalls_of(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
+        stalls = [stall for stall in find_stalls(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
         examine(name, timeline(subjects.get(name, [name])), impacts, stalls)
     together = working_names(latency, impacts[0].first)
     dials = [name for name in latency.rows_in(Role.CONNECT) if together and name not in together]

@@ -28,7 +28,7 @@ from swarmproof.judge.outages.periods import (
     outages_around,
 )
 from swarmproof.judge.outages.silence import Demand, Gap
-from swarmproof.judge.outages.stalls import stalls_of
+from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.symptoms import (
     HANG_FACTOR,
     failing_suspiciously,
@@ -132,7 +132,7 @@ def find_incidents(
     suspicions = [incident for incident in found if incident.is_suspicion]
     found = narrowed([incident for incident in found if not incident.is_suspicion], filter(is_witness, pooled))
     streams = latency.evidence.streams
-    for stall in (stall for name in streams.by_name for stall in stalls_of(streams, name)):
+    for stall in (stall for name in streams.by_name for stall in find_stalls(streams, name)):
         if not demand.was_late(int(stall.begin_s), int(stall.end_s)):
             (suspicions if stall.is_suspicion else found).append(stall)
     explained = {member for outage in found for member in subjects.get(outage.name, ())}

@@ -7,11 +7,10 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.core.intervals import joined
-from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Failures, Wait, count_of
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
 
 #: Begin and end, in seconds of the monotonic clock.
 Period = tuple[float, float]
-_Signs = list[Failures | Wait]
 
 FAILED: Final = "failed"
 HUNG: Final = "hung"
@@ -97,18 +96,18 @@ def outages_around(
     successes, blur_s = line.successes, line.blur_s
     reaches = [(successes.before(first_s), _resumed_s(line, first_s, last_s)) for first_s, last_s in troubles]
     for reach in joined(reaches, touching=False):
-        signs: _Signs = sorted([*line.failures_in(*reach), *line.waits_in(*reach)])
+        signs = sorted([*line.failures_in(*reach), *line.waits_in(*reach)], key=lambda sign: sign.first_s)
         parts = _split(line, signs, cuts_s) if signs else []
         for part in parts:
             first_s, last_s, needed = part[0].first_s, _last_s(part), successes_needed(line, part, LUCK)
             proof = max(needed, successes_needed(line, signs, LUCK)) if part is parts[-1] else 1
             has_ended = _resumed_s(line, first_s, last_s + blur_s * (proof > 1), proof) < line.end_s + LATE_S
-            has_failed = any(isinstance(sign, Failures) and not sign.is_timeout for sign in part)
+            has_failed = not all(sign.has_stalled for sign in part)
             end_s = max(line.end_s, last_s)
             if has_ended:
                 resumed_s = min(_resumed_s(line, first_s, last_s, needed), successes.lasts[-1])
                 # After refusals, the server was back when it took the next request. A held one may be answered at once.
-                end_s = max(last_s, resumed_s - line.quickest_s * all(isinstance(sign, Failures) for sign in part))
+                end_s = max(last_s, resumed_s - line.quickest_s * all(sign.ending is None for sign in part))
                 end_s += blur_s
             # If only some requests hang, it takes a while until all users wait.
             if not has_failed and last_s - first_s >= HANGS_S:
@@ -116,7 +115,7 @@ def outages_around(
                 first_s = min([first_s, *(wait.first_s for wait in earlier if abs(wait.ended_s - last_s) < STALLED_S)])
             begin_s = max(successes.before(first_s, needed) - blur_s, min(line.begin_s, first_s))
             # A slow failure shows only that the server was down when it was sent.
-            down_s = max(first_s, *(sign.sent_s if isinstance(sign, Failures) else sign.last_s for sign in part))
+            down_s = max(first_s, *(sign.sent_s if sign.ending is None else sign.last_s for sign in part))
             bounds = begin_s, end_s, first_s + blur_s, down_s - blur_s
             yield Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
 
@@ -126,7 +125,7 @@ def _resumed_s(line: Availability, first_s: float, last_s: float, nth: int = 1) 
     return line.successes.after(max(last_s, first_s + line.in_flight_s - line.blur_s), nth)
 
 
-def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_Signs]:
+def _split(line: Availability, signs: list[Sign], cuts_s: Sequence[float]) -> list[list[Sign]]:
     """Divide failures and waits where the successes between them are too many to be luck."""
     needed = successes_needed(line, signs, BY_CHANCE)
     parts, reached_s = [[signs[0]]], signs[0].last_s
@@ -142,14 +141,14 @@ def _split(line: Availability, signs: _Signs, cuts_s: Sequence[float]) -> list[_
     return parts
 
 
-def successes_needed(line: Availability, signs: Sequence[Failures | Wait], luck: float) -> int:
+def successes_needed(line: Availability, signs: Sequence[Sign], luck: float) -> int:
     """Return how many successes in a row are less likely than `luck` while this trouble lasts."""
     ok = line.successes.between(signs[0].first_s + line.in_flight_s, _last_s(signs) - GAP_S)
     share = ok / (ok + sum(sign.requests for sign in signs))
     return math.ceil(math.log(luck) / math.log(share)) if 0 < share < 1 else 1
 
 
-def _last_s(signs: Iterable[Failures | Wait]) -> float:
+def _last_s(signs: Iterable[Sign]) -> float:
     return max(sign.last_s for sign in signs)
 
 
@@ -164,11 +163,8 @@ def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> li
     for outage in outages:
         late_s = GAP_S * (outage.symptom == HUNG and outage.has_ended)  # held requests are answered one by one
         shared = [other for other in witnesses if outage.lies_within(other.begin_s - GAP_S, other.end_s + late_s, 0)]
-        if (
-            not shared
-            or outage.symptom == STALLED
-            or (not outage.has_ended and all(other.is_partial for other in shared))
-        ):
+        is_bounded = any(outage.has_ended or not other.is_partial for other in shared)
+        if not is_bounded or outage.symptom == STALLED:
             found.append(outage)
             continue
         shared += [outage] * outage.has_ended

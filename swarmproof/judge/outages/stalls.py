@@ -13,9 +13,9 @@ import math
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from enum import Enum, auto
-from itertools import accumulate, groupby
-from typing import Final, NamedTuple
+from dataclasses import replace
+from itertools import accumulate
+from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.detection import RELAPSE_S
@@ -23,6 +23,8 @@ from swarmproof.judge.outages.periods import IDLE, STALLED, Incident, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import HANG_FACTOR
 from swarmproof.records.measurements.stream_waits import ANSWERED, HEARTBEAT, STOPPED, StreamWaits, WaitKey, Waits
+
+_Table = Mapping[WaitKey, Waits]
 
 #: No shorter wait is a stall. One that the end of the load interrupts may come from the shutdown, and needs more.
 _LEAST_S: Final = 1.0
@@ -38,30 +40,15 @@ _REGULAR_SECONDS: Final = 5
 #: The waits for data and for an event that one pause causes differ by less than this.
 _SAME_S: Final = 0.5
 
-
-class Proof(Enum):
-    """How well the other waits show that one was a stall."""
-
-    UNUSUAL = auto()
-    #: It is long for the name, which has several such pauses, or too few other waits.
-    SUSPECT = auto()
-    #: It lasted to the end, and nothing shows whether the stream was merely idle.
-    IDLE = auto()
-
-
-class StreamStall(NamedTuple):
-    """One or more overlapping waits, in seconds of the monotonic clock."""
-
-    begin_s: float
-    end_s: float
-    has_ended: bool
-    proof: Proof
+#: The symptom of a long wait, and whether it is a suspicion: the name has several such pauses, or too few other waits.
+_UNUSUAL: Final = STALLED, False
+_SUSPECT: Final = STALLED, True
 
 
 class _Usual:
     """The answered waits of one kind, outside the disturbed periods: the time spent in each class, and its longest."""
 
-    def __init__(self, table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, is_first: bool) -> None:
+    def __init__(self, table: _Table, disturbed: Sequence[Period], *, is_first: bool) -> None:
         self._enough_s = _ENOUGH_FIRST_S if is_first else _ENOUGH_S
         self._total_s: dict[int, float] = defaultdict(float)
         self._longest_s: dict[int, float] = defaultdict(float)
@@ -93,46 +80,40 @@ class _Usual:
         return self._longest_s[list(spent)[bisect_left(sums_s, share * sums_s[-1])]]
 
 
-def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> list[StreamStall]:
+def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> list[Incident]:
     """Return the stalls of one request name, in order. No wait in a `disturbed` period counts as usual."""
     table = streams.by_name.get(name, {})
-    of_data = _joined(_stalls(table, disturbed, for_events=False))
-    of_events = _joined(_stalls(_event_waits(streams.for_events.get(name, {}), table), disturbed, for_events=True))
-    return _joined([*of_data, *(one for one in of_events if not any(_explains(known, one) for known in of_data))])
+    event_waits = _event_waits(streams.for_events.get(name, {}), table)
+    of_data = _joined(_stalls(name, table, disturbed, for_events=False))
+    of_events = _joined(_stalls(name, event_waits, disturbed, for_events=True))
+    return _joined([*of_data, *(stall for stall in of_events if not any(_explains(known, stall) for known in of_data))])
 
 
-def stalls_of(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> Iterator[Incident]:
-    """Yield the results of `find_stalls` as incidents."""
-    for begin_s, end_s, has_ended, proof in find_stalls(streams, name, disturbed):
-        symptom = IDLE if proof is Proof.IDLE else STALLED
-        yield Incident(
-            name, symptom, begin_s, end_s, begin_s, end_s, has_ended, begin_s, is_suspicion=proof is Proof.SUSPECT
-        )
-
-
-def _event_waits(recorded: Mapping[WaitKey, Waits], for_data: Mapping[WaitKey, Waits]) -> Mapping[WaitKey, Waits]:
+def _event_waits(recorded: _Table, for_data: _Table) -> _Table:
     """Complete the waits for events with those from before the first heartbeat."""
     since = min((key.second for key in recorded if key.outcome == HEARTBEAT), default=0)
     earlier = {key: one for key, one in for_data.items() if key.second < since and (key.length_class or key.is_first)}
     return {**earlier, **recorded}
 
 
-def _explains(known: StreamStall, stall: StreamStall) -> bool:
-    is_as_sure = known.proof is Proof.UNUSUAL or stall.proof is Proof.SUSPECT
-    return is_as_sure and known.begin_s - _SAME_S <= stall.begin_s and stall.end_s <= known.end_s + _SAME_S
+def _explains(known: Incident, stall: Incident) -> bool:
+    is_as_sure = (known.symptom, known.is_suspicion) == _UNUSUAL or stall.is_suspicion
+    return is_as_sure and stall.lies_within(known.begin_s, known.end_s, _SAME_S)
 
 
-def _joined(stalls: Iterable[StreamStall]) -> list[StreamStall]:
-    ordered = sorted(stalls, key=lambda stall: (stall.proof.value, stall.has_ended))
+def _joined(stalls: Iterable[Incident]) -> list[Incident]:
+    alike = defaultdict(list)
+    for stall in stalls:
+        alike[stall.symptom == IDLE, stall.is_suspicion, stall.has_ended].append(stall)
     merged = [
-        StreamStall(begin_s, end_s, has_ended, proof)
-        for (proof, has_ended), alike in groupby(ordered, key=lambda stall: (stall.proof, stall.has_ended))
-        for begin_s, end_s in joined((stall.begin_s, stall.end_s) for stall in alike)
+        replace(group[0], begin_s=begin_s, first_s=begin_s, series_s=begin_s, last_s=end_s, end_s=end_s)
+        for _, group in sorted(alike.items())
+        for begin_s, end_s in joined((stall.begin_s, stall.end_s) for stall in group)
     ]
-    return sorted(merged, key=lambda one: one.begin_s)
+    return sorted(merged, key=lambda stall: stall.begin_s)
 
 
-def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, for_events: bool) -> Iterator[StreamStall]:
+def _stalls(name: str, table: _Table, disturbed: Sequence[Period], *, for_events: bool) -> Iterator[Incident]:
     first, later = (_Usual(table, disturbed, is_first=is_first) for is_first in (True, False))
 
     def usual_s(key: WaitKey, share: float) -> float:
@@ -155,19 +136,19 @@ def _stalls(table: Mapping[WaitKey, Waits], disturbed: Sequence[Period], *, for_
         if key.outcome != ANSWERED and length_s >= STALL_FACTOR * p99_s
     )
     for key, period, length_s, p99_s in long_waits:
-        undecided = Proof.IDLE if key.outcome == STOPPED else Proof.SUSPECT
+        undecided = (IDLE, False) if key.outcome == STOPPED else _SUSPECT
         if length_s >= STALL_FACTOR * p99_s:
-            proof = undecided if falls_quiet else Proof.UNUSUAL
-            proof = proof if later.is_regular or not for_events else Proof.SUSPECT
+            proof = undecided if falls_quiet else _UNUSUAL
+            proof = proof if later.is_regular or not for_events else _SUSPECT
         elif not for_events and key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
             proof = undecided
         elif length_s >= HANG_FACTOR * usual_s(key, 0.5):
-            proof = Proof.SUSPECT
+            proof = _SUSPECT
         elif not for_events and key.outcome == ANSWERED and p99_s == math.inf and _is_disturbed(period, disturbed):
-            proof = Proof.UNUSUAL
+            proof = _UNUSUAL
         else:
             continue
-        yield StreamStall(*period, key.outcome != STOPPED, proof)
+        yield Incident(name, proof[0], *period, *period, has_ended=key.outcome != STOPPED, is_suspicion=proof[1])
 
 
 def _period(key: WaitKey, waits: Waits) -> Period:

@@ -10,7 +10,7 @@ from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.outages.availability import HANGS_S, STALLED_S, Availability, Wait, count_of
+from swarmproof.judge.outages.availability import HANGS_S, STALLED_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import MIN_G, Counts, g_statistic, tolerated_share
 from swarmproof.judge.outages.periods import BY_CHANCE, LUCK, MIN_FAILURES, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
@@ -130,7 +130,7 @@ def _is_unusual(line: Availability, seconds: Sequence[int], calm: Counts, *, is_
     return chance < (LUCK if line.failures[0].first_s >= line.good[-1] else BY_CHANCE)
 
 
-def is_hang(line: Availability, wait: Wait) -> bool:
+def is_hang(line: Availability, wait: Sign) -> bool:
     """Whether nothing succeeded for a second of this wait."""
     return wait.last_s - wait.first_s >= HANGS_S + line.blur_s
 
@@ -141,7 +141,7 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
     final = line.failures_in(line.successes.before(math.inf) - HANGS_S, math.inf)
     is_waiting = any(wait.ending == Ending.ABANDONED or wait.last_s >= line.end_s + HANGS_S for wait in line.waits)
     is_waiting |= count_of(final) > 1 and any(wait.last_s >= line.end_s for wait in line.waits)
-    hangs: dict[float, Wait] = {}  # the longest before each success
+    hangs: dict[float, Sign] = {}  # the longest before each success
     for wait in sorted(line.waits, key=lambda wait: wait.took_s):
         resumed_s = line.successes.after(wait.last_s)
         if is_hang(line, wait) and (resumed_s < math.inf or is_waiting or wait.took_s >= patience_s):
@@ -183,7 +183,7 @@ def held_together(line: Availability) -> Iterator[Period]:
                 yield first.sent_s, held[-1].ended_s
 
 
-def _is_long(wait: Wait, others: Histogram, patience_s: float, *, has_resumed: bool) -> bool:
+def _is_long(wait: Sign, others: Histogram, patience_s: float, *, has_resumed: bool) -> bool:
     least_s = HANG_FACTOR * others.percentile_us(99) / US_PER_S
     if others.total < _ENOUGH_SAMPLES:
         least_s = max(least_s, patience_s)

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from swarmproof.judge.outages.baseline import Counts, Recovered, recovered
+from swarmproof.judge.outages.baseline import Counts, shows_recovery
 from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.outages.outage_simulation import World, checked
 from tests.judge.outages.test_bounds import holds
@@ -13,30 +13,28 @@ from tests.judge.outages.test_bounds import holds
 @pytest.mark.parametrize(
     ("baseline", "closing", "expected"),
     [
-        ((10, 0), (1, 0), Recovered.YES),
-        ((0, 0), (1, 0), Recovered.YES),
-        ((1000, 0), (990, 10), Recovered.YES),
-        ((90, 10), (17, 3), Recovered.YES),
-        ((10, 0), (0, 0), Recovered.UNDECIDED),
-        ((10, 0), (4, 1), Recovered.UNDECIDED),
-        ((0, 0), (0, 50), Recovered.UNDECIDED),
-        ((0, 9), (0, 9), Recovered.UNDECIDED),
-        ((100, 0), (90, 10), Recovered.UNDECIDED),
-        ((100, 0), (10, 10), Recovered.NO),
+        ((10, 0), (1, 0), True),
+        ((0, 0), (1, 0), True),
+        ((1000, 0), (990, 10), True),
+        ((90, 10), (17, 3), True),
+        ((10, 0), (0, 0), False),
+        ((10, 0), (4, 1), False),
+        ((0, 0), (0, 50), False),
+        ((0, 9), (0, 9), False),
+        ((100, 0), (90, 10), False),
+        ((100, 0), (10, 10), False),
     ],
 )
 def test_counts_are_compared_with_the_baseline(
-    baseline: tuple[int, int], closing: tuple[int, int], expected: Recovered
+    baseline: tuple[int, int], closing: tuple[int, int], expected: bool
 ) -> None:
-    assert recovered(Counts(*baseline), Counts(*closing)) is expected
+    assert shows_recovery(Counts(*baseline), Counts(*closing)) is expected
 
 
 @pytest.mark.parametrize("baseline", [0, 5, 500])
 def test_a_server_that_fails_at_the_toss_of_a_coin_rarely_passes(baseline: int) -> None:
     for sent in range(7, 40):
-        passing = (
-            ok for ok in range(sent + 1) if recovered(Counts(baseline, 0), Counts(ok, sent - ok)) is Recovered.YES
-        )
+        passing = (ok for ok in range(sent + 1) if shows_recovery(Counts(baseline, 0), Counts(ok, sent - ok)))
         assert sum(math.comb(sent, ok) for ok in passing) / 2**sent < 0.012
 
 

@@ -6,12 +6,16 @@ from itertools import accumulate
 
 import pytest
 
-from swarmproof.judge.outages.stalls import Proof, find_stalls
+from swarmproof.judge.outages.periods import IDLE, STALLED
+from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, STOPPED, StreamWaits
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.stream_life import StreamLife, streams
 
 TOKENS = [0.05] * 100
+#: The symptom, and whether it is only a suspicion.
+Proof = tuple[str, bool]
+UNUSUAL, SUSPECT, UNDECIDED = (STALLED, False), (STALLED, True), (IDLE, False)
 
 
 def stalls(gaps: Iterable[float], last: str = ANSWERED, disturbed: tuple = ()) -> list[tuple[float, bool, Proof]]:
@@ -23,7 +27,7 @@ def stalls(gaps: Iterable[float], last: str = ANSWERED, disturbed: tuple = ()) -
         sent.add_wait("GET /", round(gap_s * 1e9), round(at_s * 1e9), outcome, is_first=not index)
         received.add(sent.take(), 0)
     found = find_stalls(received, "GET /", disturbed)
-    return [(round(one.end_s - one.begin_s, 1), one.has_ended, one.proof) for one in found]
+    return [(round(one.end_s - one.begin_s, 1), one.has_ended, (one.symptom, one.is_suspicion)) for one in found]
 
 
 @pytest.mark.parametrize("gaps", [TOKENS, [15] * 3, [*[0.001] * 50, 5] * 4, [*TOKENS, 0.9], [4, 3.9]])
@@ -38,29 +42,29 @@ def test_random_notifications_do_not_stall() -> None:
 
 
 def test_an_unusual_wait_is_a_stall() -> None:
-    assert stalls([*TOKENS, 5, *TOKENS]) == [(5, True, Proof.UNUSUAL)]
-    assert stalls([*TOKENS, 5], STOPPED) == [(5, False, Proof.UNUSUAL)]
-    assert stalls([*[2] * 9, 7, 2]) == [(7, True, Proof.UNUSUAL)]
+    assert stalls([*TOKENS, 5, *TOKENS]) == [(5, True, UNUSUAL)]
+    assert stalls([*TOKENS, 5], STOPPED) == [(5, False, UNUSUAL)]
+    assert stalls([*[2] * 9, 7, 2]) == [(7, True, UNUSUAL)]
 
 
 def test_two_pauses_do_not_excuse_each_other() -> None:
     gaps = [*TOKENS, 5, *TOKENS, 5, *TOKENS]
-    assert stalls(gaps) == [(5, True, Proof.SUSPECT)] * 2
-    assert stalls(gaps, disturbed=((5, 10), (15, 20))) == [(5, True, Proof.UNUSUAL)] * 2
+    assert stalls(gaps) == [(5, True, SUSPECT)] * 2
+    assert stalls(gaps, disturbed=((5, 10), (15, 20))) == [(5, True, UNUSUAL)] * 2
 
 
 def test_a_silence_until_the_end_without_a_standard_is_not_decided() -> None:
-    assert stalls([4], STOPPED) == [(4, False, Proof.IDLE)]
+    assert stalls([4], STOPPED) == [(4, False, UNDECIDED)]
     assert stalls([2.5], STOPPED) == []
 
 
 @pytest.mark.parametrize(
     ("gaps", "expected"),
     [
-        ([*TOKENS, 5, *TOKENS], [(5, Proof.UNUSUAL)]),
-        ([*[1] * 9, 7, 1], [(7, Proof.UNUSUAL)]),
-        ([*[1] * 9, 40, 1], [(40, Proof.UNUSUAL)]),
-        ([0.1, 0.7, 9], [(9, Proof.SUSPECT)]),
+        ([*TOKENS, 5, *TOKENS], [(5, UNUSUAL)]),
+        ([*[1] * 9, 7, 1], [(7, UNUSUAL)]),
+        ([*[1] * 9, 40, 1], [(40, UNUSUAL)]),
+        ([0.1, 0.7, 9], [(9, SUSPECT)]),
         ([30], []),
         ([0.1, 30], []),
         ([0.1, *[0.001] * 200, 30], []),
@@ -89,17 +93,19 @@ def test_heartbeats_hide_no_pause_of_regular_events(
     recorder.gather()
     received = StreamWaits()
     received.add(recorder.evidence.streams.take(), 0)
-    found = [(round(one.end_s - one.begin_s), one.proof) for one in find_stalls(received, "GET /")]
+    found = [
+        (round(one.end_s - one.begin_s), (one.symptom, one.is_suspicion)) for one in find_stalls(received, "GET /")
+    ]
     assert max(found, default=None, key=lambda one: one[0]) == max(expected, default=None)
 
 
 @pytest.mark.parametrize(
     ("quiet", "disturbed", "proofs"),
     [
-        pytest.param([(2, 40, STOPPED)], [], [Proof.IDLE], id="without a fault"),
-        pytest.param([(2, 40, STOPPED)], [(10, 22)], [Proof.IDLE], id="long before a fault"),
-        pytest.param([(2, 10, BROKEN), (14, 40, STOPPED)], [(10, 22)], [Proof.SUSPECT, Proof.IDLE], id="each time"),
-        pytest.param([(10, 40, STOPPED)], [(10.1, 22)], [Proof.UNUSUAL], id="with a fault"),
+        pytest.param([(2, 40, STOPPED)], [], [UNDECIDED], id="without a fault"),
+        pytest.param([(2, 40, STOPPED)], [(10, 22)], [UNDECIDED], id="long before a fault"),
+        pytest.param([(2, 10, BROKEN), (14, 40, STOPPED)], [(10, 22)], [SUSPECT, UNDECIDED], id="each time"),
+        pytest.param([(10, 40, STOPPED)], [(10.1, 22)], [UNUSUAL], id="with a fault"),
     ],
 )
 def test_events_that_cease_behind_heartbeats_only_convict_with_a_fault(
@@ -109,4 +115,4 @@ def test_events_that_cease_behind_heartbeats_only_convict_with_a_fault(
     waits.add_short("GET /", 8 * 10**9, 1, for_event=True)
     for begin_s, end_s, outcome in quiet:
         waits.add_wait("GET /", (end_s - begin_s) * 10**9, end_s * 10**9, outcome, is_first=False, for_event=True)
-    assert [stall.proof for stall in find_stalls(waits, "GET /", disturbed)] == proofs
+    assert [(stall.symptom, stall.is_suspicion) for stall in find_stalls(waits, "GET /", disturbed)] == proofs

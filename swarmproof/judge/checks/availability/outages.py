@@ -20,7 +20,7 @@ from swarmproof.judge.observations.rules import (
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.impact import IN_TURN, Impact, Outage, State, beside_faults
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
-from swarmproof.judge.outages.reconnects import Reconnects, ScriptCause
+from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.verdict import INVALID, plural
 from swarmproof.records.run.observations import Observation
@@ -112,8 +112,8 @@ def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observ
 def _script_cause(case: "Case", incident: Incident) -> ScriptCause | None:
     if case.latency is None or incident.has_ended:
         return None
-    reconnects = Reconnects(case.latency, incident.name, int(incident.end_s) + 1)
-    return reconnects.cause(incident.begin_s, incident.begin_s, incident.begin_s + case.recovery_bound_s)
+    grace = incident.begin_s, incident.begin_s + case.recovery_bound_s
+    return script_cause(case.latency, incident.name, (incident.begin_s, int(incident.end_s) + 1), grace)
 
 
 def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
