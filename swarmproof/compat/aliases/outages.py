@@ -11,6 +11,7 @@ import numpy as np
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages import costs, detection, figures, impact, periods, request_timeline, symptoms
+from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import MIN_G, MIN_SHARE, Counts, tolerated_share
 from swarmproof.judge.outages.figures import (
@@ -22,9 +23,9 @@ from swarmproof.judge.outages.figures import (
     MIN_FOR_P99,
     STEP_NS,
 )
-from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory, within
+from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory, operation_rows
 from swarmproof.judge.outages.periods import BY_CHANCE, MIN_FAILURES, Period
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, as_seconds
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.latency import LatencyStore
@@ -83,6 +84,17 @@ class Timeline(request_timeline.Timeline):
         return (Trouble(begin, end - 1) for begin, end in symptoms.failing_after_fault(self._line, first, stop))
 
 
+def history_of(operations: Iterable[Operation]) -> UserHistory:
+    """Make a history of key-value operations, with the rows in the same order."""
+    return UserHistory({WITH_HISTORY}, np.fromiter(operation_rows(operations), ROW))
+
+
+def within(times: Ints, begin_ns: int, end_ns: int) -> Ints:
+    """Return the part of the sorted `times` from `begin_ns` to before `end_ns`."""
+    begin, end = np.searchsorted(times, (begin_ns, end_ns))
+    return times[begin:end]
+
+
 class Exact(UserHistory):
     """A history made from columns over the users' operations."""
 
@@ -100,6 +112,10 @@ class Exact(UserHistory):
     def failures(self) -> Ints:
         """The sorted times at which failed and unanswered operations were sent."""
         return self.times_of("call", ~self.rows["ok"])
+
+    def times_of(self, column: str, chosen: Bools) -> Ints:
+        """Return the sorted times of some rows."""
+        return np.sort(self.rows[column][chosen & ~self.rows["rejected_cas"]])
 
     def first_write_ns(self, fault: FaultRecord) -> int | None:
         return self.writes_resumed_ns(fault.requested_ns, costs.gap_begins_by_ns(fault))
@@ -135,20 +151,16 @@ class Moments:
     """The exact figures of an outage in a list of key-value operations."""
 
     def __init__(self, operations: Iterable[Operation]) -> None:
-        self._line = request_timeline.Timeline(LatencyStore(), None, history=UserHistory.of(operations))
+        self._line = history_of(operations)
 
     def back_after_s(self, strike_ns: int, from_ns: int) -> float | None:
-        return _since(strike_ns, figures.normal_again_ns(self._line, strike_ns, from_ns))
+        return figures.since_s(strike_ns, figures.normal_again_ns(self._line, strike_ns, from_ns))
 
     def lost_operations(self, strike_ns: int, end_ns: int) -> int | None:
         return figures.missed_requests(self._line, strike_ns, end_ns)
 
     def detected_after_s(self, strike_ns: int, end_ns: int) -> float | None:
-        return _since(strike_ns, figures.detected_ns(self._line, strike_ns, end_ns))
-
-
-def _since(begin_ns: int, at_ns: int | None) -> float | None:
-    return None if at_ns is None else as_seconds(at_ns - begin_ns)
+        return figures.since_s(strike_ns, figures.first_error_or_gap_ns(self._line, strike_ns, end_ns))
 
 
 class WholeSeconds:
@@ -174,7 +186,7 @@ class Costs(costs.CostRows):
     """The rows of outages.csv, from a list of key-value operations."""
 
     def __init__(self, facts: dict[str, Any], operations: Sequence[Operation], latency: LatencyStore) -> None:
-        super().__init__(facts, UserHistory.of(operations), latency)
+        super().__init__(facts, history_of(operations), latency)
 
 
 def figures_of(
@@ -182,7 +194,7 @@ def figures_of(
 ) -> dict[str, Any]:
     """Count the operations in flight during an outage. `charged` has the `id()` of those counted before."""
     counted = np.array([id(one) in (charged or ()) for one in operations], np.bool_)
-    found = figures.count_operations(UserHistory.of(operations).rows, strike_ns, end_ns, counted)
+    found = figures.count_operations(history_of(operations).rows, strike_ns, end_ns, counted)
     if charged is not None:
         charged.update(id(operations[row]) for row in np.flatnonzero(counted).tolist())
     return found

@@ -2,7 +2,6 @@
 
 import math
 from bisect import bisect_left
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -14,6 +13,11 @@ from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Burst, Ending
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+
+#: Called before each name is read, so that a process with other work can yield.
+Pause = Callable[[], None]
+#: Successes: the first and the last time, and a count that is negative if they were withdrawn.
+_Bursts = list[tuple[float, float, float]]
 
 GAP_S: Final = GAP_NS / NS_PER_S
 #: A request has stalled when it takes this long, and `STALL_FACTOR` times its usual p99.
@@ -56,8 +60,7 @@ def count_of(bursts: Iterable[Sign]) -> int:
 class Successes:
     """The times of successes, as bursts that do not overlap."""
 
-    def __init__(self, bursts: list[tuple[float, float, float]]) -> None:
-        """Each burst is its first and last time, and a count that is negative for withdrawn successes."""
+    def __init__(self, bursts: _Bursts) -> None:
         bursts = [burst for burst in _coalesced(bursts) if burst[2] > 0]
         self.firsts, self.lasts, self.counts = ([burst[column] for burst in bursts] for column in range(3))
         self._totals = [0.0, *accumulate(self.counts)]
@@ -102,9 +105,9 @@ class Successes:
         return min(GAP_S, _INTERVALS * (self.lasts[place] - self.firsts[place]) / self.counts[place])
 
 
-def _coalesced(bursts: list[tuple[float, float, float]]) -> list[tuple[float, float, float]]:
+def _coalesced(bursts: _Bursts) -> _Bursts:
     """Join the bursts that overlap or nearly touch, within each second."""
-    found: list[tuple[float, float, float]] = []
+    found: _Bursts = []
     begin_s, end_s, total = -1.0, -math.inf, 0.0
     for first_s, last_s, count in sorted(bursts):
         if last_s > end_s:
@@ -130,12 +133,12 @@ class Availability(Timeline):
         *,
         usual_until: int | None = None,
         history: UserHistory | None = None,
-        pause: Callable[[], None] = lambda: None,
+        pause: Pause = lambda: None,
     ) -> None:
-        super().__init__(latency, names, history=history, end_s=end_s, pause=pause)
+        super().__init__(latency, names, end_s=end_s)
         #: By how much every time can be wrong.
         self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
-        successes, others = self._read(names)
+        successes, others = self._read(names, history, pause)
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
         usual = self.histogram(None, self.usual_until)
         #: The time in which a response usually comes, and the least that it takes.
@@ -156,28 +159,24 @@ class Availability(Timeline):
         self.waits = sorted({wait for burst in stalled for wait in self._waits(burst) if wait.took_s > stalled_s})
         #: No failure or wait began longer before its end.
         self.longest_s = max(map(_took_s, stalled), default=0.0) + HANGS_S
-        seconds: dict[int, list[float]] = defaultdict(lambda: [0.0, 0.0])
-        for first_s, count in zip(self.successes.firsts, self.successes.counts, strict=True):
-            seconds[int(min(first_s, end_s))][0] += count
-        for failures in self.failures:
-            seconds[int(min(failures.first_s, end_s))][1] += failures.requests
-        self._counts = {at_s: Counts(round(ok), round(failed)) for at_s, (ok, failed) in sorted(seconds.items())}
-        self._active = list(self._counts)
+        self._active = list(self.seconds)
         #: The seconds with a success, in order.
-        self.good = [at_s for at_s, counts in self._counts.items() if counts.ok]
+        self.good = [at_s for at_s, counts in self.seconds.items() if counts.ok]
         early = self.failures_in(self.good[0], self.usual_until) if self.good else []
         #: The requests that ended in the usual seconds, from the first success on.
         self.usual = Counts(
             self.counts(0, self.usual_until).ok, count_of(burst for burst in early if burst.ended_s < self.usual_until)
         )
 
-    def at(self, at_s: int) -> Counts:
-        """Count the successes and failures of one second."""
-        return self._counts.get(at_s) or Counts(0, 0)
+    def _dated_counts(self) -> Iterator[tuple[int, float, float]]:
+        for first_s, count in zip(self.successes.firsts, self.successes.counts, strict=True):
+            yield int(min(first_s, self.end_s)), count, 0
+        for failures in self.failures:
+            yield int(min(failures.first_s, self.end_s)), 0, failures.requests
 
     def counts(self, first: int, stop: int) -> Counts:
         """Count the successes and failures of these seconds."""
-        seconds = [self._counts[at_s] for at_s in self.active(first, stop)]
+        seconds = [self.seconds[at_s] for at_s in self.active(first, stop)]
         return Counts(sum(counts.ok for counts in seconds), sum(counts.failed for counts in seconds))
 
     def active(self, first: int, stop: int) -> list[int]:
@@ -197,16 +196,15 @@ class Availability(Timeline):
         """Return the waits that began in this period."""
         return self.waits[bisect_left(self.waits, (begin_s,)) : bisect_left(self.waits, (end_s,))]
 
-    def _read(self, names: Sequence[str]) -> tuple[list[tuple[float, float, float]], list[Burst]]:
+    def _read(self, names: Sequence[str], history: UserHistory | None, pause: Pause) -> tuple[_Bursts, list[Burst]]:
         """Return the successes, and the bursts that failed or were slow."""
         latency, requests = self.latency, set(self.request_names)
-        successes: list[tuple[float, float, float]] = []
+        successes: _Bursts = []
         others: list[Burst] = []
         coalesced = 0
         for name in names:
-            self.pause()
-            is_exact = latency.has_bursts
-            bursts = list(latency.bursts(name) if is_exact else old_seconds.bursts_of(latency, name, self.history))
+            pause()
+            bursts = list(latency.bursts(name) if latency.has_bursts else old_seconds.bursts_of(latency, name, history))
             failed = [burst for burst in bursts if burst.ending in _FAILING]
             others += failed
             # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.

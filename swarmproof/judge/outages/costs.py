@@ -6,8 +6,10 @@ empty cell.
 """
 
 import statistics
+import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import cache, partial
 from typing import Any
 
 import numpy as np
@@ -16,12 +18,12 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages import figures
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.charts import PERIODS, periods_cell
-from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, writes_resumed_ns
+from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, since_s, writes_resumed_ns
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import Impact, Outage, impacts_of
 from swarmproof.judge.outages.incidents import ALL_NAMES
-from swarmproof.judge.outages.recovery import HISTORY, SECONDS, bound_of
-from swarmproof.judge.outages.request_timeline import Timeline, as_seconds
+from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
+from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
@@ -61,7 +63,8 @@ COLUMNS = (
     "outage_at_least_s",
     "recovery_at_least_s",
 )
-SUMMED_UP = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s", "worst_client_gap_s")
+SUMMED_UP = tuple(WORDS)
+_FROM_THE_RECORD = ("new_leader_s", "first_ack_s", "outage_s", "outage_at_least_s", "recovery_at_least_s")
 
 
 def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
@@ -77,7 +80,8 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
     impacts = impacts_of(faults, latency, facts, history)
     clients = Clients(facts, latency.operations())
     direct = [_for_clients(impact, clients) for impact in impacts]
-    for impact, of_clients in zip(impacts, direct, strict=True):
+    costs, rows = CostRows(facts, history, latency), []
+    for place, (impact, of_clients) in enumerate(zip(impacts, direct, strict=True)):
         fault, is_unused = impact.fault, clients.misses(impact.fault)
         if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
             fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
@@ -95,12 +99,8 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
         fault.figures |= {name: value for name, value in figures.items() if value is not None}
         fault.not_recovered = attributed.unrecovered
         append_fault(run, fault)
-    costs = CostRows(facts, history, latency)
-    faults = [impact.fault for impact in impacts]
-    rows = [
-        costs.of(impact.fault, faults[place + 1 :], direct[place]) | {PERIODS: periods_cell(impact.downtime)}
-        for place, impact in enumerate(impacts)
-    ]
+        later = [other.fault for other in impacts[place + 1 :]]
+        rows.append(costs.of(fault, later, of_clients) | {PERIODS: periods_cell(impact.downtime)})
     with run.file(OUTAGES_CSV).open("w", newline="", encoding="utf-8") as file:
         write_csv(file, [COLUMNS, *([row.get(column) for column in COLUMNS] for row in rows)])
     return summary_of(rows)
@@ -143,8 +143,7 @@ def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:
         until_ns = fault.requested_ns + int(within_s * NS_PER_S)
     else:
         return None
-    first_ns = writes_resumed_ns(history, fault.requested_ns, until_ns)
-    return None if first_ns is None else as_seconds(first_ns - fault.requested_ns)
+    return since_s(fault.requested_ns, writes_resumed_ns(history, fault.requested_ns, until_ns))
 
 
 def gap_begins_by_ns(fault: FaultRecord) -> int:
@@ -168,7 +167,8 @@ class CostRows:
         self._load_end_ns, self._is_open_load = load.end_ns, load.is_open
         self._history, self._latency = history.key_value_part(), latency
         self._clients = Clients(facts, latency.operations())
-        self._timelines: dict[tuple[str, ...], Timeline] = {}
+        end_s = (latency.newest_second() or 0) + 1 if load.end_ns is None else load.end_ns / NS_PER_S
+        self._timeline = cache(partial(Timeline, latency, end_s=end_s))
         self._charged = np.zeros(len(self._history.rows) if self._history else 0, np.bool_)
         # By request name: when the latest fault so far was over.
         self._over_ns: dict[str, int] = {}
@@ -187,14 +187,12 @@ class CostRows:
         rivals = (one for one in later if not names or set(names) & set(self._clients.affected_by(one).operations))
         next_ns = next((one.requested_ns for one in rivals), None)
         end_ns = end_ns if next_ns is None else min(end_ns, next_ns)
-        finest = line
-        if in_history and self._history:
-            finest = line.with_history(self._history)
-            if self._load_end_ns is None:  # the history of an unfinished run goes on after its latencies
-                finest.end_s = max(line.end_s, end_ns / NS_PER_S, self._history.rows["end"].max() / NS_PER_S)
-        found = figures.figures(finest, begin_ns, end_ns, next_ns, self._charged)
-        if found and finest.history and self._is_open_load:  # a history lacks the wait between being due and being sent
-            found["delayed"] = max(found["delayed"], figures.delayed_at_least(line, begin_ns, end_ns, next_ns))
+        if history := self._history if in_history else None:
+            found = figures.exact_figures(history, begin_ns, end_ns, self._load_end_ns or sys.maxsize, self._charged)
+            if found and self._is_open_load:  # a history lacks the wait between being due and being sent
+                found["delayed"] = max(found["delayed"], figures.delayed_at_least(line, begin_ns, end_ns, next_ns))
+        else:
+            found = figures.figures(line, begin_ns, end_ns, next_ns)
         back_s = found.get("back_to_baseline_s")
         over_ns = begin_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
         previous_ns = max((self._over_ns[name] for name in names if name in self._over_ns), default=None)
@@ -210,24 +208,14 @@ class CostRows:
             "chosen": fault.chosen,
             "elapsed_s": fault.elapsed_s,
             "took_effect": fault.took_effect,
-            "new_leader_s": fault.figures.get("new_leader_s"),
-            "first_ack_s": fault.figures.get("first_ack_s"),
-            "healed_after_s": as_seconds(fault.healed_ns - begin_ns) if fault.healed_ns is not None else None,
-            "source": (HISTORY if finest.history else SECONDS) if found else "",
+            **{name: fault.figures.get(name) for name in _FROM_THE_RECORD},
+            "healed_after_s": since_s(begin_ns, fault.healed_ns),
+            "source": (HISTORY if history else SECONDS) if found else "",
             **found,
             **phases,
             "recovery_s": fault.figures.get("recovery_s") if found else fault.figures.get("recovery_s") or None,
-            **{name: fault.figures.get(name) for name in ("outage_s", "outage_at_least_s", "recovery_at_least_s")},
             "not_recovered": len(fault.not_recovered) if found or fault.not_recovered else None,
         }
-
-    def _timeline(self, names: tuple[str, ...]) -> Timeline:
-        if names not in self._timelines:
-            end_s = (
-                (self._latency.newest_second() or 0) + 1 if self._load_end_ns is None else self._load_end_ns / NS_PER_S
-            )
-            self._timelines[names] = Timeline(self._latency, names, end_s=end_s)
-        return self._timelines[names]
 
     def _window_end_ns(self, fault: FaultRecord, recovery_s: float) -> int:
         """Return the time of the first acknowledged write, else of the heal or the load's end; not before recovery."""

@@ -1,4 +1,4 @@
-"""Measures on a timeline what a disturbance cost: the columns of outages.csv beside the outage itself.
+"""Measures on a timeline or a history what a disturbance cost: the columns of outages.csv beside the outage itself.
 
 Each function takes `begin_ns`, when the disturbance began. `end_ns` is the end of its outage, and `next_ns` the begin
 of the next disturbance. Without a history, times are rounded to the side that promises less: an error is detected at
@@ -13,7 +13,7 @@ import numpy as np
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.history import NEVER, Bools, Rows, UserHistory
-from swarmproof.judge.outages.request_timeline import BASELINE_S, Timeline, as_seconds
+from swarmproof.judge.outages.request_timeline import BASELINE_S, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import Period, TimesDuring, times_during
 from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
@@ -35,14 +35,14 @@ MIN_FOR_P99: Final = 100
 AROUND_S: Final = 5
 
 
-def normal_again_ns(line: Timeline, begin_ns: int, end_ns: int) -> int | None:
+def normal_again_ns(line: Timeline | UserHistory, begin_ns: int, end_ns: int) -> int | None:
     """Return when errors and response times were back at the baseline, from `end_ns` on; None if that was not seen."""
     baseline = line.baseline(begin_ns)
     if line.ended(*baseline).ok < MIN_BASELINE:
         return None
     limit_us = BACK_FACTOR * line.p99_us(*baseline)
-    if line.history is not None:
-        step_ns, usual, from_ns, stop_ns = STEP_NS, 0.0, end_ns, int(line.history.completed[0][-1]) + 1
+    if isinstance(line, UserHistory):
+        step_ns, usual, from_ns, stop_ns = STEP_NS, 0.0, end_ns, int(line.ends[-1]) + 1
     else:
         step_ns, usual = NS_PER_S, _usual_errors(line, baseline)
         from_ns, stop_ns = (max(end_ns, begin_ns) // NS_PER_S + 1) * NS_PER_S, int(line.end_s) * NS_PER_S
@@ -56,75 +56,63 @@ def normal_again_ns(line: Timeline, begin_ns: int, end_ns: int) -> int | None:
     return None
 
 
-def missed_requests(line: Timeline, begin_ns: int, until_ns: int) -> int | None:
+def missed_requests(line: Timeline | UserHistory, begin_ns: int, until_ns: int) -> int | None:
     """Return how many more requests would have succeeded until `until_ns` at the baseline's rate; None without one."""
     first_ns, from_ns = line.baseline(begin_ns)
     before = line.ended(first_ns, from_ns).ok
-    if before < MIN_BASELINE or (line.history is None and until_ns <= from_ns):
+    if before < MIN_BASELINE or (isinstance(line, Timeline) and until_ns <= from_ns):
         return None
     expected = before * (until_ns - from_ns) / max(from_ns - first_ns, 1)
     return max(round(expected) - line.ended(from_ns, until_ns).ok, 0)
 
 
-def detected_ns(line: Timeline, begin_ns: int, end_ns: int) -> int | None:
-    """Return when the clients could first tell that something was wrong, by an unusual error or by silence."""
-    if line.history is not None:
-        return _first_error_or_gap_ns(line.history, begin_ns, end_ns)
-    baseline = line.baseline(begin_ns)
-    first, last = begin_ns // NS_PER_S, end_ns // NS_PER_S
-    is_steady, usual = _is_steady(line, baseline), _usual_errors(line, baseline)
-    # An error in the first second may precede the disturbance, unless there were none until then.
-    was_clean = baseline[1] > baseline[0] and not usual
-    for at_s in range(first, min(last + 2, int(line.end_s))):
-        counts = line.ended(at_s * NS_PER_S, (at_s + 1) * NS_PER_S)
-        has_errors = counts.share > usual and (was_clean or at_s > first)
-        if has_errors or (at_s <= last and not counts.ok and (is_steady or _was_waiting(line, at_s, first))):
-            return (at_s + 1) * NS_PER_S
-    return None
-
-
-def figures(
-    line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None = None, charged: Bools | None = None
-) -> dict[str, Any]:
-    """Return the times and counts of one outage by column, or {} if no request was made around it.
-
-    `charged` marks the rows of the history that an earlier outage has counted. Those of this one are added.
-    """
-    back_ns = normal_again_ns(line, begin_ns, end_ns)
-    if line.history is not None:
-        found = count_operations(line.history.rows, begin_ns, end_ns, charged)
-        detection_ns = detected_ns(line, begin_ns, end_ns)
-        until_ns, load_end_ns = back_ns or end_ns, round(line.end_s * NS_PER_S)
-    else:
-        first, last = begin_ns // NS_PER_S, max(end_ns, begin_ns) // NS_PER_S
-        is_observed = any(at_s in line.seconds for at_s in range(first - AROUND_S, last + AROUND_S + 1))
-        # Requests in flight end after the outage, so they are counted until all is normal again.
-        stop = back_ns // NS_PER_S if back_ns is not None else last + 1 + AROUND_S
-        if next_ns is not None and stop > next_ns // NS_PER_S:
-            back_ns, stop = None, next_ns // NS_PER_S
-            last = min(last, stop - 1)
-        found = _count_seconds(line, begin_ns, end_ns, stop) if is_observed else {}
-        detection_ns = detected_ns(line, begin_ns, last * NS_PER_S)
-        if detection_ns is not None and next_ns is not None and detection_ns > next_ns:
-            detection_ns = None
-        until_ns, load_end_ns = back_ns or (last + 1) * NS_PER_S, int(line.end_s) * NS_PER_S
-    return found and found | {
-        "detection_s": None if detection_ns is None else as_seconds(detection_ns - begin_ns),
-        "back_to_baseline_s": None if back_ns is None else as_seconds(back_ns - begin_ns),
-        "lost_operations": missed_requests(line, begin_ns, min(until_ns, load_end_ns)),
+def figures(line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None = None) -> dict[str, Any]:
+    """Return the times and counts of one outage by column, or {} if no request was made around it."""
+    first, last = begin_ns // NS_PER_S, max(end_ns, begin_ns) // NS_PER_S
+    if not any(at_s in line.seconds for at_s in range(first - AROUND_S, last + AROUND_S + 1)):
+        return {}
+    stop, back_ns = _counted_until(line, begin_ns, end_ns, next_ns)
+    last, load_stop = min(last, stop - 1), int(line.end_s)
+    # A request that ended later still counts as delayed if it was in flight during the outage.
+    late = ((at_s, max(DELAYED_US, _since_us(end_ns, at_s))) for at_s in range(stop, stop + AROUND_S))
+    least, most = _slow_successes(line, [*((at_s, DELAYED_US) for at_s in range(first, stop)), *late])
+    longest = in_a_row = 0
+    for at_s in range(first, min(stop, load_stop)) if _is_steady(line, line.baseline(begin_ns)) else ():
+        in_a_row = 0 if line.at(at_s).ok else in_a_row + 1
+        longest = max(longest, in_a_row)
+    detection_ns = _first_bad_second_ns(line, first, last)
+    _, failed, unknown, _ = line.outcomes(first, stop)
+    return {
+        "worst_client_gap_s": float(longest) or None,
+        "failed": failed,
+        "unknown": unknown,
+        "delayed": least if least == most else None,
+        "detection_s": None if detection_ns and next_ns and detection_ns > next_ns else since_s(begin_ns, detection_ns),
+        "back_to_baseline_s": since_s(begin_ns, back_ns),
+        "lost_operations": missed_requests(line, begin_ns, min(stop if back_ns else last + 1, load_stop) * NS_PER_S),
     }
 
 
-def count_operations(rows: Rows, begin_ns: int, end_ns: int, charged: Bools | None = None) -> dict[str, Any]:
+def exact_figures(history: UserHistory, begin_ns: int, end_ns: int, last_ns: int, charged: Bools) -> dict[str, Any]:
+    """As `figures`, for a load until `last_ns`. `charged` marks the rows that outages have counted, and is updated."""
+    found = count_operations(history.rows, begin_ns, end_ns, charged)
+    back_ns = normal_again_ns(history, begin_ns, end_ns)
+    return found and found | {
+        "detection_s": since_s(begin_ns, first_error_or_gap_ns(history, begin_ns, end_ns)),
+        "back_to_baseline_s": since_s(begin_ns, back_ns),
+        "lost_operations": missed_requests(history, begin_ns, min(back_ns or end_ns, last_ns)),
+    }
+
+
+def count_operations(rows: Rows, begin_ns: int, end_ns: int, charged: Bools) -> dict[str, Any]:
     """Return the outcomes of the operations in flight during an outage, and the longest gaps; {} if none were near."""
     call, end, ok, unknown = (rows[column] for column in ("call", "end", "ok", "unknown"))
     near = (call >= begin_ns - AROUND_S * NS_PER_S) & (call <= end_ns + AROUND_S * NS_PER_S)
     in_flight = (call <= end_ns) & np.where(end == NEVER, near, end >= begin_ns)
     if not near.any() and not in_flight.any():
         return {}
-    if charged is not None:
-        in_flight &= ~charged
-        charged |= in_flight
+    in_flight &= ~charged
+    charged |= in_flight
     successes = rows[near & ok & (end != NEVER)]
     return {
         "worst_client_gap_s": _longest_gap_s(successes, "client", begin_ns, end_ns),
@@ -135,31 +123,16 @@ def count_operations(rows: Rows, begin_ns: int, end_ns: int, charged: Bools | No
     }
 
 
-def _count_seconds(line: Timeline, begin_ns: int, end_ns: int, stop: int) -> dict[str, Any]:
-    """Return the outcomes and the longest silence in the seconds from the disturbance to before `stop`."""
-    during = range(begin_ns // NS_PER_S, stop)
-    # A request that ended later still counts as delayed if it was in flight during the outage.
-    late = ((at_s, max(DELAYED_US, _since_us(end_ns, at_s))) for at_s in range(stop, stop + AROUND_S))
-    least, most = _slow_successes(line, [*((at_s, DELAYED_US) for at_s in during), *late])
-    longest = in_a_row = 0
-    if _is_steady(line, line.baseline(begin_ns)):
-        for at_s in range(during.start, min(stop, int(line.end_s))):
-            in_a_row = 0 if line.second(at_s).ok else in_a_row + 1
-            longest = max(longest, in_a_row)
-    return {
-        "worst_client_gap_s": float(longest) or None,
-        "failed": sum(line.second(at_s).failed for at_s in during),
-        "unknown": sum(line.second(at_s).unknown for at_s in during),
-        "delayed": least if least == most else None,
-    }
+def _counted_until(line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None) -> tuple[int, int | None]:
+    """Return the second before which requests count, and when all was normal again: those in flight end late."""
+    back_ns = normal_again_ns(line, begin_ns, end_ns)
+    stop = back_ns // NS_PER_S if back_ns is not None else max(end_ns, begin_ns) // NS_PER_S + 1 + AROUND_S
+    return (next_ns // NS_PER_S, None) if next_ns is not None and stop > next_ns // NS_PER_S else (stop, back_ns)
 
 
 def delayed_at_least(line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None = None) -> int:
     """Count the successes that were certainly delayed, until the backlog was gone or the next disturbance came."""
-    back_ns, last = normal_again_ns(line, begin_ns, end_ns), max(end_ns, begin_ns) // NS_PER_S
-    stop = back_ns // NS_PER_S if back_ns is not None else last + 1 + AROUND_S
-    if next_ns is not None:
-        stop = min(stop, next_ns // NS_PER_S)
+    stop, _ = _counted_until(line, begin_ns, end_ns, next_ns)
     return _slow_successes(line, ((at_s, DELAYED_US) for at_s in range(begin_ns // NS_PER_S, stop)))[0]
 
 
@@ -185,11 +158,11 @@ def percentiles(
         first = min(max(first, previous_ns // NS_PER_S + 1), begin_s)
     if next_ns is not None:
         end_s, stop = min(end_s, next_ns // NS_PER_S), min(stop, next_ns // NS_PER_S)
-    later = [_split(line.histogram(at_s, at_s + 1), _since_us(over_ns, at_s)) for at_s in range(end_s, stop)]
+    later = [_up_to(line.histogram(at_s, at_s + 1), _since_us(over_ns, at_s)) for at_s in range(end_s, stop)]
     phases: dict[str, Histogram | TimesDuring] = {
         "before": line.histogram(first, begin_s),
         "during": times_during(line.histogram, [period], begin_s, stop),
-        "after": merge([shorter for _, shorter in later]),
+        "after": merge(later),
     }
     found: dict[str, int | None] = {}
     for phase, times in phases.items():
@@ -209,11 +182,30 @@ def writes_resumed_ns(history: UserHistory, begin_ns: int, end_ns: int) -> int |
     return int(times[np.diff(times, prepend=begin_ns).argmax()])
 
 
-def _first_error_or_gap_ns(history: UserHistory, begin_ns: int, end_ns: int) -> int | None:
-    ends, _, ok = history.completed
-    first, stop = np.searchsorted(ends, (begin_ns, end_ns + GAP_NS))
-    found = ends[first:stop][~ok[first:stop]][:1].tolist()
-    times = ends[max(first - 1, 0) : stop + 1]
+def since_s(begin_ns: int, at_ns: int | None) -> float | None:
+    """Return the seconds until a moment, if there was one, with the precision of outages.csv."""
+    return None if at_ns is None else round((at_ns - begin_ns) / NS_PER_S, 4)
+
+
+def _first_bad_second_ns(line: Timeline, first: int, last: int) -> int | None:
+    """Return the end of the first second with unusual errors or an unusual silence."""
+    baseline = line.baseline(first * NS_PER_S)
+    is_steady, usual = _is_steady(line, baseline), _usual_errors(line, baseline)
+    # An error in the first second may precede the disturbance, unless there were none until then.
+    was_clean = baseline[1] > baseline[0] and not usual
+    for at_s in range(first, min(last + 2, int(line.end_s))):
+        has_errors = line.at(at_s).share > usual and (was_clean or at_s > first)
+        if has_errors or (at_s <= last and not line.at(at_s).ok and (is_steady or _was_waiting(line, at_s, first))):
+            return (at_s + 1) * NS_PER_S
+    return None
+
+
+def first_error_or_gap_ns(history: UserHistory, begin_ns: int, end_ns: int) -> int | None:
+    """Return when the clients could first tell that something was wrong, by an error or by silence."""
+    rows = history.between(begin_ns, end_ns + GAP_NS)
+    found = rows["end"][~rows["ok"]][:1].tolist()
+    first = int(np.searchsorted(history.ends, begin_ns))
+    times = history.ends[max(first - 1, 0) : first + len(rows) + 1]
     gaps = times[:-1][np.diff(times) > GAP_NS]
     found += (gaps[(gaps > begin_ns - GAP_NS) & (gaps <= end_ns)][:1] + GAP_NS).tolist()
     return min(found, default=None)
@@ -225,13 +217,13 @@ def _longest_gap_s(successes: Rows, by: str, begin_ns: int, end_ns: int) -> floa
     earlier, later = rows[:-1], rows[1:]
     touches = (earlier[by] == later[by]) & (later["end"] >= begin_ns) & (earlier["end"] <= end_ns)
     longest_ns = int((later["end"] - earlier["end"])[touches].max(initial=0))
-    return as_seconds(longest_ns) if longest_ns else None
+    return since_s(0, longest_ns or None)
 
 
 def _is_steady(line: Timeline, baseline: tuple[int, int]) -> bool:
     """Whether successes were so frequent that a second without one is a sign of trouble."""
     seconds = range(*baseline, NS_PER_S)
-    return line.ended(*baseline).ok >= MIN_BASELINE and all(line.second(at_ns // NS_PER_S).ok for at_ns in seconds)
+    return line.ended(*baseline).ok >= MIN_BASELINE and all(line.at(at_ns // NS_PER_S).ok for at_ns in seconds)
 
 
 def _usual_errors(line: Timeline, baseline: tuple[int, int]) -> float:
@@ -254,10 +246,11 @@ def _slow_successes(line: Timeline, limits_us: Iterable[tuple[int, int]]) -> tup
     """Return the least and most successes that exceeded the limit of their second. Histograms include failures."""
     least = most = 0
     for at_s, limit_us in limits_us:
-        if (second := line.seconds.get(at_s)) is not None:
-            slow = _split(line.histogram(at_s, at_s + 1), limit_us)[0].total
-            least += max(slow - second.failed - second.unknown, 0)
-            most += min(slow, second.ok)
+        times = line.histogram(at_s, at_s + 1)
+        if slow := times.total - _up_to(times, limit_us).total:
+            ok, failed, unknown, _ = line.outcomes(at_s, at_s + 1)
+            least += max(slow - failed - unknown, 0)
+            most += min(slow, ok)
     return least, most
 
 
@@ -266,10 +259,6 @@ def _since_us(moment_ns: int, at_s: int) -> int:
     return ((at_s + 1) * NS_PER_S - moment_ns) // 1000
 
 
-def _split(times: Histogram, limit_us: int) -> tuple[Histogram, Histogram]:
-    """Return the times above the limit, and the others."""
-    longer = highest_equivalent_us(times.indices) > limit_us
-    return (
-        Histogram(times.indices[longer], times.counts[longer], limit_us, times.max_us),
-        Histogram(times.indices[~longer], times.counts[~longer], times.min_us, min(limit_us, times.max_us)),
-    )
+def _up_to(times: Histogram, limit_us: int) -> Histogram:
+    kept = highest_equivalent_us(times.indices) <= limit_us
+    return Histogram(times.indices[kept], times.counts[kept], times.min_us, min(limit_us, times.max_us))

@@ -10,6 +10,8 @@ import numpy.typing as npt
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import WITH_HISTORY
+from swarmproof.judge.outages.baseline import Counts
+from swarmproof.judge.outages.request_timeline import BASELINE_S
 from swarmproof.records.histories.events import read_event_fields
 from swarmproof.records.histories.history import consumes, is_write
 from swarmproof.records.histories.ledgers import LEDGER
@@ -47,17 +49,12 @@ class UserHistory:
         """Read a run's history, without the supervisor's probes and the final reads. Errors: HistoryError."""
         types: set[str] = set()
         operations = (one for one in read_operations(run) if not one.final and one.process not in OURS)
-        rows = np.fromiter(chain(_operation_rows(operations), _event_rows(run, types)), ROW)
+        rows = np.fromiter(chain(operation_rows(operations), _event_rows(run, types)), ROW)
         if np.any(rows["key"] != NO_KEY):
             types.add(WITH_HISTORY)
         if LEDGER in types and len(types) > 1:  # writes to an application must not shorten the outage of a store
             rows = rows[~rows["in_ledger"]]
         return cls(types, rows)
-
-    @classmethod
-    def of(cls, operations: Iterable[Operation]) -> "UserHistory":
-        """Make a history of key-value operations, with the rows in the same order."""
-        return cls({WITH_HISTORY}, np.fromiter(_operation_rows(operations), ROW))
 
     def covers(self, name: str) -> bool:
         """Whether the operations of this request name are in the history."""
@@ -73,13 +70,30 @@ class UserHistory:
     @cached_property
     def acknowledged_writes(self) -> Ints:
         """The sorted times at which writes were acknowledged."""
-        return self.times_of("end", self.rows["ok"] & self.rows["writes"])
+        return np.sort(self.rows["end"][self.rows["ok"] & self.rows["writes"] & ~self.rows["rejected_cas"]])
 
     @cached_property
-    def completed(self) -> tuple[Ints, Ints, Bools]:
-        """The end, duration and success of every operation that ended, sorted by its end."""
-        rows = self.rows[self._by_end]
-        return rows["end"].copy(), rows["end"] - rows["call"], rows["ok"].copy()
+    def ends(self) -> Ints:
+        """The sorted times at which operations ended."""
+        return self.rows["end"][self._by_end]
+
+    def between(self, begin_ns: int, end_ns: int) -> Rows:
+        """Return the operations that ended in this period, in that order."""
+        return self.rows[self._by_end[slice(*np.searchsorted(self.ends, (begin_ns, end_ns)))]]
+
+    def baseline(self, at_ns: int) -> tuple[int, int]:
+        """As `Timeline.baseline`, with exact times."""
+        return int(self.between(at_ns - BASELINE_S * NS_PER_S, at_ns)["end"].min(initial=at_ns)), at_ns
+
+    def ended(self, begin_ns: int, end_ns: int) -> Counts:
+        """Count the successes and errors that ended in this period."""
+        ok = self.between(begin_ns, end_ns)["ok"]
+        return Counts(int(ok.sum()), int((~ok).sum()))
+
+    def p99_us(self, begin_ns: int, end_ns: int) -> float:
+        """Return the 99th percentile of the successes in a period that has one."""
+        rows = self.between(begin_ns, end_ns)
+        return float(np.percentile((rows["end"] - rows["call"])[rows["ok"]], 99)) / 1000
 
     def shows_by_writes(self, name: str) -> bool:
         """Whether only writes show that this request name works. The history itself has no names."""
@@ -88,8 +102,7 @@ class UserHistory:
 
     def ended_in(self, name: str, second: int, *, is_ok: bool) -> tuple[Ints, Ints]:
         """Return the durations and ends of the successes or failures of one second that can be those of a name."""
-        first, stop = np.searchsorted(self.completed[0], (second * NS_PER_S, (second + 1) * NS_PER_S))
-        rows = self.rows[self._by_end[first:stop]]
+        rows = self.between(second * NS_PER_S, (second + 1) * NS_PER_S)
         rows = rows[rows["ok"] == is_ok]
         if is_ok and self.shows_by_writes(name) and rows["writes"].any():
             rows = rows[rows["writes"]]
@@ -100,18 +113,8 @@ class UserHistory:
         ended = np.flatnonzero(self.rows["end"] != NEVER)
         return ended[np.argsort(self.rows["end"][ended], kind="stable")]
 
-    def times_of(self, column: str, chosen: Bools) -> Ints:
-        """Return the sorted times of some rows."""
-        return np.sort(self.rows[column][chosen & ~self.rows["rejected_cas"]])
 
-
-def within(times: Ints, begin_ns: int, end_ns: int) -> Ints:
-    """Return the part of the sorted `times` from `begin_ns` to before `end_ns`."""
-    begin, end = np.searchsorted(times, (begin_ns, end_ns))
-    return times[begin:end]
-
-
-def _operation_rows(operations: Iterable[Operation]) -> Iterator[tuple[Any, ...]]:
+def operation_rows(operations: Iterable[Operation]) -> Iterator[tuple[Any, ...]]:
     clients: dict[tuple[str, int], int] = {}
     keys: dict[str, int] = {}
     for one in operations:

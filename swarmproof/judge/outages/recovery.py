@@ -24,14 +24,8 @@ HISTORY: Final = "history"
 SECONDS: Final = "seconds"
 
 #: In whole seconds, a time since the fault is an upper bound, and a gap a lower bound.
-_BOUNDS: Final = {
-    "outage_s": "≤ ",
-    "detection_s": "≤ ",
-    "recovery_s": "≤ ",
-    "back_to_baseline_s": "≤ ",
-    "worst_client_gap_s": "≥ ",
-}
-_SPOKEN: Final = {"≤ ": "within", "≥ ": "after at least", "": "after"}
+_UPPER_BOUNDS: Final = ("outage_s", "detection_s", "recovery_s", "back_to_baseline_s")
+_BOUNDS: Final = dict.fromkeys(_UPPER_BOUNDS, "≤ ") | {"worst_client_gap_s": "≥ "}
 
 #: Bounds that are closer together are shown as one figure.
 PRECISE_S: Final = 0.2
@@ -68,7 +62,7 @@ def recovery_lines(recovery: Mapping[str, Mapping[str, float]]) -> list[str]:
         spread = Spread.from_json(recovery.get(name, {}))
         if not spread.is_complete or (name == "recovery_s" and not spread.max):
             continue
-        when = _SPOKEN[bound_over_faults(name, recovery[name])]
+        when = "within" if bound_over_faults(name, recovery[name]) else "after"
         if spread.count != 1:
             low, middle, high = (f"{value:.2f} s" for value in (spread.min, spread.median, spread.max))
             lines.append(f"{WORDS[name]} {when} {low} to {high} (median {middle}, {spread.count:.0f} faults)")

@@ -2,9 +2,9 @@
 
 import pytest
 
+from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge import INVALID, UNKNOWN, VALID
 from swarmproof.judge.checks.availability import liveness
-from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import impacts_of
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.latency import FAILED, OK
@@ -29,7 +29,7 @@ def test_an_outage_lasts_until_the_next_success(is_exact: bool, end_s: float, ba
         operations.append(Operation(number, 0, "put", "k", "v", call_ns=call_ns, return_ns=return_ns, status=status))
     latency = load.case().latency
     assert latency is not None
-    (impact,) = impacts_of(load.faults, latency, {}, UserHistory.of(operations) if is_exact else None)
+    (impact,) = impacts_of(load.faults, latency, {}, history_of(operations) if is_exact else None)
     if back_s is None:
         assert impact.outage_s is None
     else:

@@ -4,9 +4,9 @@ import csv
 from pathlib import Path
 from typing import Any
 
+from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge import judge
 from swarmproof.judge.outages.costs import CostRows, summary_of, write_outages
-from swarmproof.judge.outages.history import UserHistory
 from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, OperationLog
 from swarmproof.records.measurements import latency
 from swarmproof.records.measurements.latency import LatencyLog, LatencyStore
@@ -52,7 +52,7 @@ HISTORY = [
 
 
 def cost_of(fault: FaultRecord, history: list[Operation], **facts: Any) -> dict[str, Any]:
-    return CostRows(facts, UserHistory.of(history), LatencyStore()).of(fault)
+    return CostRows(facts, history_of(history), LatencyStore()).of(fault)
 
 
 def test_an_outage_is_counted_from_strike_to_first_acknowledged_write() -> None:
