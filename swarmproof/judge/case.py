@@ -19,9 +19,11 @@ from swarmproof.judge.node_names import NodeNames
 from swarmproof.judge.order.linearizability import Limits, Linearizability, check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.outages.affected import Clients
+from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, Impact
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.impact import RECOVERY_BOUND_S, Impact, impacts_of, incidents_of, unplanned
+from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import Incident
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, gathered, run_events
 from swarmproof.judge.verdict import Check, Examined, plural
@@ -194,22 +196,23 @@ class Case:
         return lost_writes(self.history, self.linearizability.lineage, self.read_back.outdated)
 
     @cached_property
-    def impacts(self) -> list[Impact]:
-        """The outages after each fault that took effect, as in outages.csv."""
+    def outages(self) -> Outages:
+        """What the users' requests show about outages."""
         run, history = self.run, None
         is_old = self.latency is not None and not self.latency.has_bursts
         if run and is_old and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no names
             history = UserHistory.read(run)
-        return impacts_of(self.faults, self.latency or LatencyStore(), self.facts, history, incidents=self.incidents)
+        return Outages(Requests(self.latency or LatencyStore(), self.info), self.faults, history)
+
+    @cached_property
+    def impacts(self) -> list[Impact]:
+        """The outages after each fault that took effect, as in outages.csv."""
+        return self.outages.impacts
 
     @cached_property
     def unplanned_outages(self) -> list[Incident]:
         """The outages and silences that are no part of `impacts`."""
-        return unplanned(self.incidents, self.impacts, self.facts)
-
-    @cached_property
-    def incidents(self) -> list[Incident]:
-        return incidents_of(self.latency or LatencyStore(), self.facts, faults=self.faults)
+        return self.outages.unplanned
 
     @cached_property
     def read_back(self) -> ReadBack:

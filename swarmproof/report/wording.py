@@ -7,8 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.outages.detection import IN_FLIGHT_S
-from swarmproof.judge.outages.impact import IN_TURN
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, IN_TURN
 from swarmproof.judge.outages.recovery import length_text
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.leadership import Leader

@@ -17,7 +17,7 @@ from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.faults.scheduling.schedule import parse_fault
-from swarmproof.judge.outages.impact import RECOVERY_BOUND_S
+from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory

@@ -1,7 +1,7 @@
 """The released classes and functions of `swarmproof.judge.outages` and the live page, on top of today's timeline."""
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -26,10 +26,12 @@ from swarmproof.judge.outages.figures import (
 from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory, operation_rows
 from swarmproof.judge.outages.periods import BY_CHANCE, MIN_FAILURES, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.run_info import RunInfo
 
 # The released constants are imported only to be found here.
 # ruff: noqa: F401
@@ -198,6 +200,25 @@ def figures_of(
     if charged is not None:
         charged.update(id(operations[row]) for row in np.flatnonzero(counted).tolist())
     return found
+
+
+def impacts_of(
+    faults: Iterable[FaultRecord],
+    latency: LatencyStore,
+    facts: Mapping[str, Any],
+    exact: UserHistory | None = None,
+    *,
+    end_s: float | None = None,
+    pause: Callable[[], None] = lambda: None,
+    incidents: Sequence[periods.Incident] | None = None,
+) -> list[detection.Impact]:
+    """Return the impact of each fault that took effect, in the order of time. `facts` is run.json."""
+    requests = Requests(latency, RunInfo.from_json(facts), end_s, pause)
+    if incidents is None:
+        return impact.Outages(requests, faults, exact).impacts
+    if impacts := impact.windows_of(faults, requests):
+        impact.add_outages(impacts, requests, list(incidents), exact)
+    return impacts
 
 
 def split(period: Period, line: Timeline, failures: Iterable[Trouble], exact: Exact | None) -> list[Period]:

@@ -176,7 +176,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "compat.aliases.remaining_checks": {
         "FAIR_CHANCE_NS": "judge.checks.availability.liveness",
         "MAX_HUB_LAG_S": "judge.checks.generator",
-        "RECOVERY_BOUND_S": "judge.outages.impact",
+        "RECOVERY_BOUND_S": "judge.outages.detection",
     },
     "judge.transactions.version_orders": {"smallest_proof": "judge.transactions.order_search"},
     "load.connections.base": {"ConnectionLife": ":BaseConnection", "Sender": ":BaseConnection"},
@@ -217,9 +217,10 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_PERIODS": "judge.outages.charts",
     },
     "judge.outages.impact": {
-        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS RELAPSE_S"),
+        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS RECOVERY_BOUND_S ROLLING"),
+        "impacts_of": "compat.aliases.outages",
         "LUCK": "judge.outages.periods",
-        "STEADY_PER_S": "judge.outages.incidents",
+        "STEADY_PER_S": "judge.outages.subjects",
     },
     "judge.outages.affected": {"PROTOCOLS": "compat.aliases.protocols"},
     "targets.base": {**_in("running.services", "start_all stop_all"), "Surroundings": ":Context"},

@@ -4,14 +4,15 @@ An outage needs a request that failed or was waiting. It lasted at least from th
 most from the success before them to the success after them.
 
 baseline          whether counts of requests show a recovery
+request_timeline  the counts and response times of a request name by the second
 history           the users' recorded operations, as one table
 old_seconds       bursts of requests for runs that recorded only whole seconds
-request_timeline  the counts and response times of a request name by the second
 availability      when its requests succeeded, failed and waited
 symptoms          which failures and waits are unusual
 periods           the outages that these make, with their bounds
 reconnects        whether the script may have caused an outage by how it reconnected
 detection         the outages of a timeline after faults, and whether it recovered
+subjects          the request names that are examined, alone and together
 silence           periods in which a busy name has no request at all
 stalls            streams that waited unusually long for data
 incidents         the outages and silences that the requests alone show

@@ -4,7 +4,7 @@ Without a fault, the first seconds are the baseline, and a first failure after t
 """
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -12,38 +12,30 @@ from typing import Final
 from swarmproof.judge.outages.availability import HANGS_S, Availability, count_of
 from swarmproof.judge.outages.baseline import Counts, shows_recovery
 from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, Impact
-from swarmproof.judge.outages.incidents import ALL_NAMES, RARE_NAMES, subjects_of, working_names
 from swarmproof.judge.outages.periods import FAILED, LUCK, MIN_FAILURES, TOO_RARE, Incident, successes_needed
+from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
-from swarmproof.records.measurements.latency import LatencyStore
 
 #: So many successes in a row are no luck for a server that fails every second request.
 _IN_A_ROW: Final = math.ceil(math.log(LUCK, 0.5))
 
 
-def unproven_recoveries(
-    latency: LatencyStore,
-    faults: Sequence[Impact],
-    known: Sequence[Incident],
-    *,
-    bound_s: float,
-    end_s: float,
-    pause: Callable[[], None],
-) -> Iterator[Incident]:
+def unproven_recoveries(requests: Requests, faults: Sequence[Impact], known: Sequence[Incident]) -> Iterator[Incident]:
     """Yield the names whose failures neither the baseline nor a `known` outage explains, or else all together."""
+    latency, end_s = requests.latency, requests.end_s
     usual_until = faults[0].first if faults else int(latency.span().begin_s + RECOVERY_BOUND_S)
-    names = working_names(latency, usual_until)
+    names = requests.working(usual_until)
     over_s = 0.0  # from when the requests could work again
     if faults:
         over_s = faults[-1].healed_s if faults[-1].healed_s < end_s else faults[-1].injected_s + HANGS_S
     failed = (latency.without_response[name] + sum(latency.outcomes(name, int(over_s) or None)[1:3]) for name in names)
     if not any(failed):
         return
-    timeline = partial(Availability, latency, end_s=end_s, usual_until=usual_until, pause=pause)
+    timeline = partial(requests.timeline, usual_until=usual_until)
     whole = timeline(names)
     if not whole.failures or not whole.usual.ok or (whole.usual.failed and not faults):
         return
-    deadline_s = (faults[-1].healed_s if faults else max(whole.failures[0].first_s, usual_until)) + bound_s
+    deadline_s = (faults[-1].healed_s if faults else max(whole.failures[0].first_s, usual_until)) + requests.bound_s
     outages = [outage for outage in known if not outage.is_suspicion and not outage.is_doubtful]
     down = {outage.name for outage in outages if not outage.has_ended}
     for outage in outages if faults else ():
@@ -51,7 +43,7 @@ def unproven_recoveries(
         if outage.name in {ALL_NAMES, RARE_NAMES} - down and outage.series_s <= deadline_s < outage.last_s:
             yield replace(outage, symptom=FAILED, has_ended=False, doubt="had an outage that passed the deadline")
     examine = partial(_unexplained, outages=outages, is_planned=bool(faults), is_flaky=whole.usual.failed > 0)
-    for name, members in subjects_of(latency).items() if whole.failures_in(deadline_s, end_s) else ():
+    for name, members in requests.subjects.items() if whole.failures_in(deadline_s, end_s) else ():
         if name not in down and members[0] in names and (found := examine(name, timeline(members), deadline_s)):
             yield found
             if found.symptom != TOO_RARE:

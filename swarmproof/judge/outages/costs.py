@@ -18,12 +18,13 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages import figures
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.charts import PERIODS, periods_cell
+from swarmproof.judge.outages.detection import Impact, Outage
 from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, since_s, writes_resumed_ns
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.impact import Impact, Outage, impacts_of
-from swarmproof.judge.outages.incidents import ALL_NAMES
+from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
 from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.judge.outages.subjects import ALL_NAMES, Requests
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
@@ -77,7 +78,7 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
     if not faults:
         return {}
     history, facts, latency = UserHistory.read(run), _facts_of(run), LatencyStore.load(run)
-    impacts = impacts_of(faults, latency, facts, history)
+    impacts = Outages(Requests(latency, RunInfo.from_json(facts)), faults, history).impacts
     clients = Clients(facts, latency.operations())
     direct = [_for_clients(impact, clients) for impact in impacts]
     costs, rows = CostRows(facts, history, latency), []

@@ -6,9 +6,9 @@ examined, whatever the target was: only the users' requests show what depends on
 
 import math
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
-from typing import Any, Final
+from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
@@ -17,9 +17,7 @@ from swarmproof.judge.outages.closing import unproven_recoveries
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
     IN_TURN,
-    RECOVERY_BOUND_S,
     RELAPSE_S,
-    ROLLING,
     Impact,
     Outage,
     State,
@@ -27,64 +25,64 @@ from swarmproof.judge.outages.detection import (
     only_slows,
 )
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.incidents import (
-    ALL_NAMES,
-    RARE_NAMES,
-    find_incidents,
-    is_witness,
-    request_names,
-    subjects_of,
-    working_names,
-)
+from swarmproof.judge.outages.incidents import find_incidents, is_witness
 from swarmproof.judge.outages.periods import FAILED, HUNG, LATE_S, TOO_RARE, Incident, narrowed, outages_around
 from swarmproof.judge.outages.stalls import find_stalls
+from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.steps import tracked
-
-__all__ = ["IN_TURN", "RECOVERY_BOUND_S", "ROLLING", "Impact", "Outage", "State", "impacts_of"]
 
 #: The kinds of fault that end a process, and so all its connections.
 _ENDING_KINDS: Final = frozenset({"kill", "term", "power", *IN_TURN})
 _FIRST_S: Final = attrgetter("first_s")
 
 
-def impacts_of(
-    faults: Iterable[FaultRecord],
-    latency: LatencyStore,
-    facts: Mapping[str, Any],
-    exact: UserHistory | None = None,
-    *,
-    end_s: float | None = None,
-    pause: Callable[[], None] = lambda: None,
-    incidents: Sequence[Incident] | None = None,
-) -> list[Impact]:
-    """Return the impact of each fault that took effect, in the order of time.
+class Outages:
+    """All outages of a run. Only runs of earlier releases need the users' history for `exact` times."""
 
-    `facts` is run.json, and `exact` the users' history, which only runs of earlier releases need. While the load is
-    running, `end_s` says until when the latencies are complete, and `pause` is called before each request name.
-    `incidents` saves finding them again.
-    """
-    end_s = latency.span().end_s if end_s is None else end_s
-    if not (impacts := _windows(faults, latency, _bound_s(RunInfo.from_json(facts)), end_s)):
-        return []
-    if incidents is None:
-        incidents = incidents_of(latency, facts, end_s, pause, [impact.fault for impact in impacts])
+    def __init__(self, requests: Requests, faults: Iterable[FaultRecord], exact: UserHistory | None = None) -> None:
+        self.requests = requests
+        #: The impact of each fault that took effect, in the order of time.
+        self.impacts = windows_of(faults, requests)
+        found = find_incidents(requests, [impact.begin_s for impact in self.impacts])
+        #: What the requests show by themselves, whatever caused it.
+        self.incidents = [*found, *unproven_recoveries(requests, self.impacts, found)]
+        if self.impacts:
+            add_outages(self.impacts, requests, self.incidents, exact)
+        #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
+        self.beside_faults = list(self._beside_faults())
+        self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
+
+    def _beside_faults(self) -> Iterator[Incident]:
+        impacts, warm_s = self.impacts, (self.requests.load.warm_up_end_ns or 0) / NS_PER_S
+        begins_s, stops = [impact.begin_s for impact in impacts], [impact.stop for impact in impacts]
+        for found in self.incidents:
+            near = impacts[bisect_right(stops, found.first_s - 1) : bisect_right(begins_s, found.first_s + HANGS_S)]
+            # The warm-up of --reset-stats does not excuse a name that worked and then broke.
+            may_be_cold = found.is_suspicion or (found.has_ended and (found.is_cold_start or found.is_doubtful))
+            is_cold = may_be_cold and found.last_s <= warm_s + 1
+            if not is_cold and found.symptom != TOO_RARE and not any(_is_covered(found, impact) for impact in near):
+                yield found
+
+
+def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident], exact: UserHistory | None) -> None:
+    """Add to each impact what the timelines and the `known` incidents show."""
+    latency, end_s = requests.latency, requests.end_s
 
     def timeline(names: Sequence[str]) -> Availability:
         history = exact if exact is not None and names and all(map(exact.covers, names)) else None
-        return Availability(latency, names, end_s, usual_until=impacts[0].first, history=history, pause=pause)
+        return requests.timeline(names, usual_until=impacts[0].first, history=history)
 
-    subjects, disturbed = subjects_of(latency), [(impact.begin_s, impact.healed_s) for impact in impacts]
-    for name in tracked("analysing outages", request_names(latency)):
+    disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
+    for name in tracked("analysing outages", requests.names):
         stalls = [stall for stall in find_stalls(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
-        examine(name, timeline(subjects.get(name, [name])), impacts, stalls)
-    together = working_names(latency, impacts[0].first)
+        examine(name, timeline(requests.subjects.get(name, [name])), impacts, stalls)
+    together = requests.working(impacts[0].first)
     dials = [name for name in latency.rows_in(Role.CONNECT) if together and name not in together]
     whole, pushes = timeline([*together, *dials]), latency.rows_in(Role.PUSH)
-    incidents = sorted(incidents, key=_FIRST_S)
+    incidents = sorted(known, key=_FIRST_S)
     for impact in impacts:
         first, stop = (bisect_left(incidents, at_s, key=_FIRST_S) for at_s in (impact.first, impact.next_s))
         during = [incident for incident in incidents[first:stop] if _begins_in(incident, impact)]
@@ -101,20 +99,20 @@ def impacts_of(
         _share_bounds(impact, [outage for outage in asked.values() if outage.has_ended], blackout, during)
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
-    _add_script_causes(impacts, latency, Clients(facts, ()))
+    _add_script_causes(impacts, latency, Clients(requests.info.to_json(), ()))
     return impacts
 
 
-def _windows(faults: Iterable[FaultRecord], latency: LatencyStore, bound_s: float, end_s: float) -> list[Impact]:
+def windows_of(faults: Iterable[FaultRecord], requests: Requests) -> list[Impact]:
     """Return an impact without outages for each fault that took effect."""
     impacts: list[Impact] = []
-    healed_s = 0.0
+    healed_s, end_s = 0.0, requests.end_s
     for fault in sorted((fault for fault in faults if fault.took_effect), key=lambda fault: fault.requested_ns):
-        first = math.floor(fault.requested_ns / NS_PER_S - latency.span().blur_s)
+        first = math.floor(fault.requested_ns / NS_PER_S - requests.latency.span().blur_s)
         healed_s = max(healed_s, end_s if fault.healed_ns is None else fault.healed_ns / NS_PER_S)
         if impacts:
             impacts[-1].stop, impacts[-1].next_s = first, fault.requested_ns / NS_PER_S
-        impacts.append(Impact(fault, first, int(end_s) + 1, healed_s, bound_s=bound_s))
+        impacts.append(Impact(fault, first, int(end_s) + 1, healed_s, bound_s=requests.bound_s))
     return impacts
 
 
@@ -153,9 +151,8 @@ def _share_bounds(impact: Impact, outages: list[Outage], blackout: list[Incident
         outage.set_incidents([next(remaining) for _ in outage.incidents], impact.begin_s)
     proven = (incident for incident in during if incident.symptom in (FAILED, HUNG) and not incident.is_suspicion)
     for incident in (*blackout, *proven):
-        if not incident.is_doubtful and not _is_listed(
-            incident, impact, IN_FLIGHT_S if incident in blackout else HANGS_S
-        ):
+        spare_s = IN_FLIGHT_S if incident in blackout else HANGS_S
+        if not incident.is_doubtful and not _is_listed(incident, impact, spare_s):
             outage = impact.outages.setdefault(incident.name, Outage(State.WORKS, 0, [], impact.is_exact))
             outage.set_incidents(outage.incidents or [incident], impact.begin_s)
 
@@ -198,39 +195,6 @@ def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients
                     outage.state = State.OPEN if outage.state is State.FAILS else outage.state
 
 
-def incidents_of(
-    latency: LatencyStore,
-    facts: Mapping[str, Any],
-    end_s: float | None = None,
-    pause: Callable[[], None] = lambda: None,
-    faults: Iterable[FaultRecord] = (),
-) -> list[Incident]:
-    """Return what the requests show by themselves. The arguments are those of `impacts_of`."""
-    info = RunInfo.from_json(facts)
-    end_s = latency.span().end_s if end_s is None else end_s
-    windows, bound_s = _windows(faults, latency, _bound_s(info), end_s), _bound_s(info)
-    found = find_incidents(latency, info.load, bound_s, end_s, pause, faults_s=[window.begin_s for window in windows])
-    return [*found, *unproven_recoveries(latency, windows, found, bound_s=bound_s, end_s=end_s, pause=pause)]
-
-
-def unplanned(incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]) -> list[Incident]:
-    """Return the outages and silences among `beside_faults`."""
-    return [incident for incident in beside_faults(incidents, impacts, facts) if not incident.is_suspicion]
-
-
-def beside_faults(
-    incidents: Iterable[Incident], impacts: Sequence[Impact], facts: Mapping[str, Any]
-) -> Iterator[Incident]:
-    """Yield the incidents that are no part of a fault's impact, without cold starts."""
-    warm_s = (RunInfo.from_json(facts).load.warm_up_end_ns or 0) / NS_PER_S
-    begins_s, stops = [impact.begin_s for impact in impacts], [impact.stop for impact in impacts]
-    for incident in incidents:
-        near = impacts[bisect_right(stops, incident.first_s - 1) : bisect_right(begins_s, incident.first_s + HANGS_S)]
-        is_cold = incident.last_s <= warm_s + 1 and _may_be_warming_up(incident)
-        if not is_cold and incident.symptom != TOO_RARE and not any(_is_covered(incident, impact) for impact in near):
-            yield incident
-
-
 def _is_covered(incident: Incident, impact: Impact) -> bool:
     if only_slows(impact.fault) and incident.has_ended and incident.last_s <= impact.deadline_s:
         return True
@@ -242,15 +206,6 @@ def _is_covered(incident: Incident, impact: Impact) -> bool:
         return not outage.has_ended or outage.state is State.FAILS or is_untried
     overlaps = any(begin <= incident.last_s + HANGS_S and incident.first_s <= end for begin, end in outage.periods)
     return overlaps or _is_listed(incident, impact)
-
-
-def _may_be_warming_up(incident: Incident) -> bool:
-    """Whether the warm-up of --reset-stats excuses it. It does not excuse a name that worked and then broke."""
-    return incident.is_suspicion or (incident.has_ended and (incident.is_cold_start or incident.is_doubtful))
-
-
-def _bound_s(info: RunInfo) -> float:
-    return RECOVERY_BOUND_S if info.evidence.recovery_within_s is None else info.evidence.recovery_within_s
 
 
 def _excuse_untried(outages: dict[str, Outage], impact: Impact, blackout: list[Incident], whole: Availability) -> None:

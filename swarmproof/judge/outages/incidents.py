@@ -8,8 +8,7 @@ that too few requests prove is a suspicion: it is not reported, but the `recover
 
 import heapq
 import math
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -23,111 +22,46 @@ from swarmproof.judge.outages.periods import (
     LUCK,
     MIN_FAILURES,
     Incident,
-    failures_within,
     narrowed,
     outages_around,
 )
 from swarmproof.judge.outages.silence import Demand, Gap
 from swarmproof.judge.outages.stalls import find_stalls
-from swarmproof.judge.outages.symptoms import (
-    HANG_FACTOR,
-    failing_suspiciously,
-    failing_unexpectedly,
-    hanging_unexpectedly,
-    held_together,
-)
+from swarmproof.judge.outages.subjects import ALL_NAMES, BUSY, FAMILY, RARE_NAMES, Requests
+from swarmproof.judge.outages.symptoms import HANG_FACTOR, failing_unexpectedly, hanging_unexpectedly, held_together
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import OK, RESPONSE, LatencyStore
-from swarmproof.records.measurements.request_names import VARIABLE, is_folded
-from swarmproof.records.measurements.roles import Role, is_http
-from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.steps import tracked
 
-#: The subjects of incidents that only several names together show.
-RARE_NAMES: Final = "(rare names)"
-ALL_NAMES: Final = "(all names)"
 #: A name must have failed this often before it counts as never working.
 LEAST_FAILURES: Final = 5
 
-#: So many names that differ only in ids are examined together, unless each has `_BUSY` requests. So are names with
-#: no more than `_ONE_OFF` requests, if they are more than the steps of a script can be.
-_FAMILY: Final = 10
-_BUSY: Final = 50
-_ONE_OFF: Final = 3
-_MAX_STEPS: Final = 100
-#: The hostile users wait on purpose, until the server gives up. The users beside them show an outage.
-_ATTACKS: Final = "hostile "
 #: Trouble that begins less than this before the end may come from the shutdown.
 _END_S: Final = 1.0
 #: The longest troubles of several names together are examined: each reads all those names.
 _MAX_TOGETHER: Final = 20
 #: So many of those names must do better at other times to prove an outage.
 _ENOUGH_NAMES: Final = 3
-#: A name with fewer requests is rare.
-STEADY_PER_S: Final = 5
 
 
-def request_names(latency: LatencyStore) -> list[str]:
-    """Return the names to examine. Connection attempts count only if the users got no further than connecting."""
-    last = {
-        name: max(latency.seconds(name), default=0) for name in latency.operations() if not _is_setup(latency, name)
-    }
-    last_call = max(
-        (at_s for name, at_s in last.items() if not latency.evidence.is_connection_attempt(name)), default=0
-    )
-    return [
-        name
-        for name, at_s in last.items()
-        if not latency.evidence.is_connection_attempt(name) or at_s > last_call + RELAPSE_S
-    ]
-
-
-def _is_setup(latency: LatencyStore, name: str) -> bool:
-    """Whether a row occurs only when a connection opens: a request of `on_connect`, a greeting or a snapshot."""
-    if (role := latency.evidence.role_of(name)) is not Role.PUSH:
-        return role is Role.SETUP
-    attempts = (second for row in latency.rows_in(Role.CONNECT) for second in latency.counts_by_second(row))
-    opening = {at_s + late_s for at_s, _, outcomes in attempts if outcomes[OK] for late_s in (-1, 0, 1)}
-    seconds = latency.seconds(name)
-    if not seconds or not opening.issuperset(seconds) or any(latency.outcomes(name)[1:]):
-        return False
-    # It must have paused while connections stayed open, and come again with the latest ones. A feed does neither.
-    has_paused = any(
-        at_s not in opening and latency.outcomes(None, at_s, at_s + 1)[OK] for at_s in range(seconds[0], seconds[-1])
-    )
-    return has_paused and seconds[-1] >= max(opening) - 2
-
-
-def find_incidents(
-    latency: LatencyStore,
-    load: LoadInfo,
-    bound_s: float,
-    end_s: float,
-    pause: Callable[[], None] = lambda: None,
-    *,
-    faults_s: Sequence[float] = (),
-) -> list[Incident]:
-    """Return the incidents of all request names until `end_s`, in order of time.
-
-    `pause` is called before each name is read. Faults began at `faults_s`.
-    """
-    demand, subjects = Demand(latency, load, end_s), subjects_of(latency)
-    pools = _pools(latency, subjects)
+def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[Incident]:
+    """Return the incidents of all request names, in order of time. Faults began at `faults_s`."""
+    latency, subjects, pools = requests.latency, requests.subjects, requests.pools()
+    demand = Demand(latency, requests.load, requests.end_s)
     found: list[Incident] = []
     pooled: list[Incident] = []
     gaps: list[tuple[str, Gap]] = []
     for name, members in tracked("looking for outages", [*pools.items(), *subjects.items()]):
-        line = Availability(latency, members, end_s, pause=pause)
+        line = requests.timeline(members)
         if not line.good:
             found += _never_worked(name, line, demand) if name in subjects else ()
         else:
             cuts_s = [*faults_s, *(outage.first_s for outage in pooled)]
-            outages = _outages(name, line, demand, cuts_s, bound_s=bound_s, users=load.users or math.inf)
-            (pooled if name in pools else found).extend(outages)
+            (pooled if name in pools else found).extend(_outages(name, line, requests, demand, cuts_s))
             if name in subjects and not latency.evidence.is_connection_attempt(name):
                 gaps += [(name, gap) for gap in demand.gaps(line)]
         # Of many rare names, some end with a failure.
-        if name in pools or len(subjects) <= _FAMILY or sum(line.outcomes()) >= _BUSY:
+        if name in pools or len(subjects) <= FAMILY or sum(line.outcomes()) >= BUSY:
             found += _given_up(name, line, demand)
     suspicions = [incident for incident in found if incident.is_suspicion]
     found = narrowed([incident for incident in found if not incident.is_suspicion], filter(is_witness, pooled))
@@ -145,7 +79,7 @@ def find_incidents(
     found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)]
     for name, gap in gaps:
         found += filter(None, [demand.silence(name, subjects[name], gap, faults_s)])
-        pause()
+        requests.pause()
     return sorted(found, key=lambda incident: (incident.begin_s, incident.name))
 
 
@@ -155,75 +89,17 @@ def is_witness(incident: Incident) -> bool:
     return incident.symptom in (FAILED, HUNG) and incident.at_least_s >= HANGS_S and not is_vague
 
 
-def answered_names(latency: LatencyStore) -> list[str]:
-    """Return the names whose successes are responses."""
-    evidence = latency.evidence
-    return [
-        name
-        for name in request_names(latency)
-        if name not in evidence.intervals and name not in evidence.one_way and not name.startswith(_ATTACKS)
-        if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]
-    ]
-
-
-def working_names(latency: LatencyStore, until: int) -> list[str]:
-    """Return the names with responses, without those that only failed and did so before this second too."""
-    names = answered_names(latency) or request_names(latency)
-    return [name for name in names if latency.outcomes(name)[OK] or not any(latency.outcomes(name, None, until))]
-
-
-def subjects_of(latency: LatencyStore) -> dict[str, list[str]]:
-    """Return the names of each timeline. A name with an id in it has too few requests to show an outage by itself."""
-    examined = (name for name in request_names(latency) if not name.startswith(_ATTACKS))
-    counts = {name: sum(latency.outcomes(name)[:3]) for name in examined}
-    shapes = {name: VARIABLE.sub("*", name) for name, count in counts.items() if count < _BUSY}
-    alike = Counter(shapes.values())
-    one_offs = sum(count <= _ONE_OFF for count in counts.values())
-    families: dict[str, list[str]] = defaultdict(list)
-    for name, count in counts.items():
-        is_one_off = count <= _ONE_OFF and one_offs > _MAX_STEPS
-        if is_one_off or (name in shapes and alike[shapes[name]] >= _FAMILY):
-            families[name.partition(" ")[0]].append(name)
-    for name in filter(is_folded, counts):  # it takes the family's requests from the limit on
-        if (family := families.get(name.partition(" ")[0])) and name not in family:
-            family.append(name)
-    families = {request_type: names for request_type, names in families.items() if len(names) >= _FAMILY}
-    grouped = {name for names in families.values() for name in names}
-    subjects = {name: [name] for name in counts if name not in grouped}
-    # Some clients report a failure under the same name with another request type.
-    working = {name.partition(" ")[2]: name for name in subjects if latency.outcomes(name)[OK]}
-    for name in [name for name in subjects if not is_http(name) and not latency.outcomes(name)[OK]]:
-        if (twin := working.get(name.partition(" ")[2])) and latency.evidence.role_of(name) is Role.REQUEST:
-            subjects[twin] += subjects.pop(name)
-    return subjects | {f"{request_type} {RARE_NAMES}": names for request_type, names in families.items()}
-
-
-def _pools(latency: LatencyStore, subjects: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Return the names to examine together: the rare ones, which busy names would drown out, and all."""
-    names = answered_names(latency)
-    span = latency.span()
-    rare = [name for name in names if sum(latency.outcomes(name)) < STEADY_PER_S * (span.end_s - span.begin_s)]
-    pools = {RARE_NAMES: rare, ALL_NAMES: names} if len(rare) < len(names) else {ALL_NAMES: names}
-    return {name: members for name, members in pools.items() if len(members) > 1 and len(subjects) > 1}
-
-
 def _outages(
-    name: str, line: Availability, demand: Demand, cuts_s: Sequence[float], *, bound_s: float, users: float
+    name: str, line: Availability, requests: Requests, demand: Demand, cuts_s: Sequence[float]
 ) -> Iterator[Incident]:
     """Yield the unexpected outages of one timeline."""
-    latency, worked = line.latency, line.good[0]
-    troubles = dict.fromkeys(failures_within(line, failing_unexpectedly(line)), True)
+    latency, worked, bound_s = line.latency, line.good[0], requests.bound_s
+    troubles = failing_unexpectedly(line, is_whole_load=name == ALL_NAMES or latency.operations() == [name])
     if name not in latency.evidence.intervals:  # those are no response times
         troubles |= {hang: proof for hang, proof in hanging_unexpectedly(line, bound_s) if not demand.was_late(*hang)}
         for held in held_together(line):
             if not demand.was_late(*held):
                 yield Incident(name, HUNG, *held, *held, True, held[0], is_partial=True, is_suspicion=True)
-    troubles = dict.fromkeys(failures_within(line, failing_suspiciously(line)), False) | troubles
-    least = 1 if name == ALL_NAMES or latency.operations() == [name] else 2
-    if len(failures := line.failures) >= least and line.successes.firsts[0] < failures[0].first_s:
-        period = failures[0].first_s, failures[-1].last_s
-        if not line.successes.between(*period):  # however few, they all came in a row
-            troubles.setdefault(period, False)
     proven = [period for period, is_proven in troubles.items() if is_proven]
     for outage in outages_around(name, line, troubles, cuts_s):
         is_proven = any(first_s <= outage.end_s and outage.begin_s <= last_s for first_s, last_s in proven)
@@ -231,15 +107,13 @@ def _outages(
         if first < worked:  # a cache may be cold, or the script may wait for something to be created
             is_proven &= worked - first >= RELAPSE_S and not latency.outcomes(None, first + 1, worked - 1)[OK]
         if not outage.has_ended and outage.series_s > line.end_s - _END_S:
-            if (
-                outage.last_s < line.end_s + LATE_S
-                or line.end_s < latency.span().end_s
-                or name in (RARE_NAMES, ALL_NAMES)
-            ):
+            is_after_load = outage.last_s >= line.end_s + LATE_S and line.end_s >= latency.span().end_s
+            if not is_after_load or name in (RARE_NAMES, ALL_NAMES):
                 continue
             # No tasks start after the load, so it says little if only one of several users was waiting.
             late, took_us = latency.histogram(None, start_s=int(line.end_s + LATE_S)), outage.length_s * US_PER_S
-            is_proven &= late.above(took_us / 2).total - late.above(took_us + US_PER_S).total >= min(users, 2)
+            waiting = late.above(took_us / 2).total - late.above(took_us + US_PER_S).total
+            is_proven &= waiting >= min(requests.load.users or 2, 2)
         found = replace(outage, is_suspicion=not is_proven, is_cold_start=first <= worked)
         is_given_up = not outage.has_ended and outage.symptom == HUNG and outage.last_s < line.end_s - RELAPSE_S
         if is_given_up and line.counts(first, int(line.end_s)).failed < MIN_FAILURES:

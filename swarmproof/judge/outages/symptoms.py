@@ -12,7 +12,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.outages.availability import HANGS_S, STALLED_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import MIN_G, Counts, g_statistic, tolerated_share
-from swarmproof.judge.outages.periods import BY_CHANCE, LUCK, MIN_FAILURES, Period
+from swarmproof.judge.outages.periods import BY_CHANCE, LUCK, MIN_FAILURES, Period, failures_within
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.histogram import Histogram, merge
@@ -49,27 +49,32 @@ def failing_after_fault(line: Availability, first: int, stop: int) -> Iterator[t
     yield from _failing(line, seconds, line.usual, is_expected=True)
 
 
-def failing_unexpectedly(line: Availability) -> Iterator[tuple[int, int]]:
-    """Yield the ranges of seconds with many more failures than before, or, at the start, than afterwards."""
+def failing_unexpectedly(line: Availability, *, is_whole_load: bool) -> dict[Period, bool]:
+    """Return the periods with unusual failures, and whether the requests before (at the start: after) prove that."""
+    if not (failures := line.failures):
+        return {}
     worked = line.good[0]
+    seconds = line.active(worked + 1, int(line.end_s) + 1)
+    edge = 0 if line.usual.failed else 1  # a small part of the seconds on each side may belong to it
+    proven = [(first - edge, end + edge) for first, end in _failing(line, seconds, line.at(worked), is_expected=False)]
     if (early := line.active(0, worked)) and worked - max(early[0], line.begin_s) >= 2:
         failed, later = line.counts(0, worked).failed, line.counts(worked + 1, worked + _AROUND_S)
         if failed >= MIN_FAILURES and ((later.failed + 1) / (sum(later) + 2)) ** failed < BY_CHANCE:
-            yield early[0], worked
-    seconds = line.active(worked + 1, int(line.end_s) + 1) if line.failures else []
-    edge = 0 if line.usual.failed else 1  # a small part of the seconds on each side may belong to it
-    for first, stop in _failing(line, seconds, line.at(worked), is_expected=False):
-        yield first - edge, stop + edge
+            proven.append((early[0], worked))
+    suspected = failures_within(line, _failing_suspiciously(line, seconds, edge))
+    whole = failures[0].first_s, failures[-1].last_s
+    is_in_a_row = line.successes.firsts[0] < whole[0] and not line.successes.between(*whole)
+    if is_in_a_row and (is_whole_load or len(failures) > 1):
+        suspected.append(whole)
+    return dict.fromkeys(suspected, False) | dict.fromkeys(failures_within(line, proven), True)
 
 
-def failing_suspiciously(line: Availability) -> Iterator[tuple[int, int]]:
+def _failing_suspiciously(line: Availability, seconds: Sequence[int], edge: int) -> Iterator[tuple[int, int]]:
     """Yield the ranges of seconds that have all failures of the run, or far more than its other seconds."""
-    seconds = line.active(line.good[0] + 1, int(line.end_s) + 1) if line.failures else []
     total = line.counts(0, int(line.end_s) + 1)
     limit, place = total.share + (1 - total.share) * MIN_UNPLANNED_SHARE, 0
     while place < len(seconds):
         if (stop := _end_of_excess(line, seconds, place, limit)) > place:
-            edge = 0 if line.usual.failed else 1
             stretch = seconds[place] - edge, seconds[stop - 1] + 1 + edge
             found = line.counts(*stretch)
             rest = Counts(total.ok - found.ok, total.failed - found.failed)

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from swarmproof.judge.outages.impact import Impact
+    from swarmproof.judge.outages.detection import Impact
     from swarmproof.records.run.run_info import TargetInfo
 
 

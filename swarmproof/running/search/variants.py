@@ -13,7 +13,7 @@ from typing import Any
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.judge.checks.performance.limits import as_written, limit_table
-from swarmproof.judge.outages.impact import RECOVERY_BOUND_S
+from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.running.api.execution import OpenedPlan, for_host, open_plan, plan_file
 from swarmproof.running.api.options import as_json

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.observations.rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
-from swarmproof.judge.outages.incidents import Incident, find_incidents
+from swarmproof.judge.outages.incidents import Incident
 from swarmproof.load.fleet.recording.destinations import Destinations
 from swarmproof.load.fleet.recording.observers import observing
 from swarmproof.records.measurements.evidence import CONNECTS, Evidence
@@ -20,9 +20,7 @@ def incidents_with_a_pause(world: World) -> list[Incident]:
     world.users(lambda at_s, _: "GET /" if at_s < 6 else STOP, 5, lambda: 0.2)
     world.users("GET /", 5, lambda: 0.2, first_s=14)
     world.activity[CONNECTS].update({int(world.start_s) + second: 3 for second in range(30)})
-    case = world.case()
-    assert case.latency is not None
-    return find_incidents(case.latency, case.info.load, 10, world.start_s + 30)
+    return world.case().outages.incidents
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -100,7 +100,7 @@ def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[s
     active = [one for one in others if one.healed_ns is None or one.healed_ns > last.start * NS_PER_S]
     latest_s = min([last.start, *(one.requested_ns // NS_PER_S - 1 for one in active)])
     down = []
-    for one in case.incidents:
+    for one in case.outages.incidents:
         if one.is_doubtful or int(one.first_s) > latest_s or one.last_s + 1 < end_s:
             continue
         # One incident may join the outages of the rollout and the rollback, although requests succeeded between them.

@@ -21,9 +21,7 @@ from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.history import NEVER, STATUS_OK
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.affected import WITH_HISTORY
-from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
-from swarmproof.judge.outages.impact import Impact, Outage, State
-from swarmproof.judge.outages.incidents import working_names
+from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import length_text
 from swarmproof.judge.run_events import Activity, Ints
@@ -130,8 +128,8 @@ def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], 
     if untimed:
         yield f"recovery of {_listed(untimed)}: no success after the fault has a response time"
     rare = [name for name, outage in outages.items() if outage.state is State.UNTRIED]
-    rare += [incident.name for incident in case.incidents if incident.symptom == TOO_RARE]
-    new = (name for name in working_names(latency, case.impacts[0].first) if name not in outages)
+    rare += [incident.name for incident in case.outages.incidents if incident.symptom == TOO_RARE]
+    new = (name for name in case.outages.requests.working(case.impacts[0].first) if name not in outages)
     if rare := sorted({*rare, *(name for name in new if not latency.outcomes(name)[OK])}):
         yield f"recovery of {_listed(rare)}: too rare after the fault, or not requested again"
     if outages and healed_s >= latency.span().end_s:

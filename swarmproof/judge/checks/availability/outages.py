@@ -18,7 +18,7 @@ from swarmproof.judge.observations.rules import (
     UNPROVEN_RECOVERY,
 )
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.impact import IN_TURN, Impact, Outage, State, beside_faults
+from swarmproof.judge.outages.detection import IN_TURN, Impact, Outage, State
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
@@ -212,7 +212,7 @@ def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
     """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield Doubt(period_s, describe_unconfirmed(period_s))
-    for incident in beside_faults(case.incidents, case.impacts, case.facts):
+    for incident in case.outages.beside_faults:
         name, is_expected = incident.name, incident.name in settled
         if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
             continue

@@ -9,12 +9,14 @@ import gevent
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.charts import PERIODS, Chart, periods_cell, time_axis
-from swarmproof.judge.outages.impact import impacts_of, incidents_of, unplanned
+from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.load.fleet.load_control.time_slices import PAUSE_S
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.run_info import RunInfo
 
 #: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
 MAX_POINTS: Final = 300
@@ -63,13 +65,11 @@ class LiveCharts:
         if inputs != self._rows_of and time.monotonic() >= self._rows_fresh_until:
             self._rows_of, self._rows_fresh_until, began = inputs, float("inf"), time.process_time()
             try:
-                incidents = incidents_of(self.store, facts, until_s, self._pause, faults)
-                impacts = impacts_of(faults, self.store, facts, end_s=until_s, pause=self._pause, incidents=incidents)
+                found = Outages(Requests(self.store, RunInfo.from_json(facts), until_s, self._pause), faults)
             finally:
                 self._rows_fresh_until = time.monotonic() + (time.process_time() - began) / _MAX_SHARE
-            self._rows = {impact.fault.id: {PERIODS: periods_cell(impact.downtime)} for impact in impacts}
-            others = unplanned(incidents, impacts, facts)
-            self._unplanned = joined((one.begin_s, one.end_s) for one in others if not one.is_doubtful)
+            self._rows = {impact.fault.id: {PERIODS: periods_cell(impact.downtime)} for impact in found.impacts}
+            self._unplanned = joined((one.begin_s, one.end_s) for one in found.unplanned if not one.is_doubtful)
 
     def _pause(self) -> None:
         if time.monotonic() >= self._slice_ends:

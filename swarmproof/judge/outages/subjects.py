@@ -1,0 +1,100 @@
+"""Which request names of a run are examined for outages, alone and together."""
+
+from collections import Counter, defaultdict
+from functools import partial
+from typing import Final
+
+from swarmproof.judge.outages.availability import Availability, Pause
+from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, RELAPSE_S
+from swarmproof.records.measurements.latency import OK, LatencyStore
+from swarmproof.records.measurements.request_names import VARIABLE, is_folded
+from swarmproof.records.measurements.roles import Role, is_http
+from swarmproof.records.run.run_info import RunInfo
+
+#: The subjects of incidents that only several names together show.
+RARE_NAMES: Final = "(rare names)"
+ALL_NAMES: Final = "(all names)"
+#: A name with fewer requests is rare.
+STEADY_PER_S: Final = 5
+#: So many names that differ only in ids are examined together, unless each has `BUSY` requests. So are names with
+#: no more than `_ONE_OFF` requests, if they are more than the steps of a script can be.
+FAMILY: Final = 10
+BUSY: Final = 50
+_ONE_OFF: Final = 3
+_MAX_STEPS: Final = 100
+#: The hostile users wait on purpose, until the server gives up. The users beside them show an outage.
+_ATTACKS: Final = "hostile "
+
+
+class Requests:
+    """The requests of one run. While its load goes on, `end_s` says until when the latencies are complete."""
+
+    def __init__(
+        self, latency: LatencyStore, info: RunInfo, end_s: float | None = None, pause: Pause = lambda: None
+    ) -> None:
+        self.latency, self.info, self.load, self.pause = latency, info, info.load, pause
+        self.end_s = latency.span().end_s if end_s is None else end_s
+        self.bound_s = RECOVERY_BOUND_S if info.evidence.recovery_within_s is None else info.evidence.recovery_within_s
+        self.timeline = partial(Availability, latency, end_s=self.end_s, pause=pause)
+        evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]
+        last = {name: max(latency.seconds(name), default=0) for name in rows}
+        calls = {name: at_s for name, at_s in last.items() if not evidence.is_connection_attempt(name)}
+        #: The names to examine. Connection attempts count only if the users got no further than connecting.
+        self.names = [name for name in rows if name in calls or last[name] > max(calls.values(), default=0) + RELAPSE_S]
+        ordinary = [name for name in self.names if not name.startswith(_ATTACKS)]
+        self.subjects = _subjects(latency, ordinary)
+        asked = (name for name in ordinary if name not in evidence.intervals and name not in evidence.one_way)
+        self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
+
+    def working(self, until: int) -> list[str]:
+        """Return the names with responses, without those that only failed and did so before this second too."""
+        latency, names = self.latency, self._answered or self.names
+        return [name for name in names if latency.outcomes(name)[OK] or not any(latency.outcomes(name, None, until))]
+
+    def pools(self) -> dict[str, list[str]]:
+        """Return the names to examine together: the rare ones, which busy names would drown out, and all."""
+        names, span = self._answered, self.latency.span()
+        rare = [name for name in names if sum(self.latency.outcomes(name)) < STEADY_PER_S * (span.end_s - span.begin_s)]
+        pools = {RARE_NAMES: rare, ALL_NAMES: names} if len(rare) < len(names) else {ALL_NAMES: names}
+        return {name: members for name, members in pools.items() if len(members) > 1 and len(self.subjects) > 1}
+
+
+def _is_setup(latency: LatencyStore, name: str) -> bool:
+    """Whether a row occurs only when a connection opens: a request of `on_connect`, a greeting or a snapshot."""
+    if (role := latency.evidence.role_of(name)) is not Role.PUSH:
+        return role is Role.SETUP
+    attempts = (second for row in latency.rows_in(Role.CONNECT) for second in latency.counts_by_second(row))
+    opening = {at_s + late_s for at_s, _, outcomes in attempts if outcomes[OK] for late_s in (-1, 0, 1)}
+    seconds = latency.seconds(name)
+    if not seconds or not opening.issuperset(seconds) or any(latency.outcomes(name)[1:]):
+        return False
+    # It must have paused while connections stayed open, and come again with the latest ones. A feed does neither.
+    has_paused = any(
+        at_s not in opening and latency.outcomes(None, at_s, at_s + 1)[OK] for at_s in range(seconds[0], seconds[-1])
+    )
+    return has_paused and seconds[-1] >= max(opening) - 2
+
+
+def _subjects(latency: LatencyStore, examined: list[str]) -> dict[str, list[str]]:
+    """Return the names of each timeline. A name with an id in it has too few requests to show an outage by itself."""
+    counts = {name: sum(latency.outcomes(name)[:3]) for name in examined}
+    shapes = {name: VARIABLE.sub("*", name) for name, count in counts.items() if count < BUSY}
+    alike = Counter(shapes.values())
+    one_offs = sum(count <= _ONE_OFF for count in counts.values())
+    families: dict[str, list[str]] = defaultdict(list)
+    for name, count in counts.items():
+        is_one_off = count <= _ONE_OFF and one_offs > _MAX_STEPS
+        if is_one_off or (name in shapes and alike[shapes[name]] >= FAMILY):
+            families[name.partition(" ")[0]].append(name)
+    for name in filter(is_folded, counts):  # it takes the family's requests from the limit on
+        if (family := families.get(name.partition(" ")[0])) and name not in family:
+            family.append(name)
+    families = {request_type: names for request_type, names in families.items() if len(names) >= FAMILY}
+    grouped = {name for names in families.values() for name in names}
+    subjects = {name: [name] for name in counts if name not in grouped}
+    # Some clients report a failure under the same name with another request type.
+    working = {name.partition(" ")[2]: name for name in subjects if latency.outcomes(name)[OK]}
+    for name in [name for name in subjects if not is_http(name) and not latency.outcomes(name)[OK]]:
+        if (twin := working.get(name.partition(" ")[2])) and latency.evidence.role_of(name) is Role.REQUEST:
+            subjects[twin] += subjects.pop(name)
+    return subjects | {f"{request_type} {RARE_NAMES}": names for request_type, names in families.items()}
