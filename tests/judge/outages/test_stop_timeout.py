@@ -47,7 +47,7 @@ def test_single_hanging_requests_are_no_outage(sent_s: list[float], doubts: int,
             hang(world, at_s, 42, ending)
         case = world.case()
         assert result_of(checked(case)) == CLEAN
-        assert [one.seconds > 11 for one in doubts_of(case, ())] == [True] * doubts
+        assert [seconds > 11 for seconds, _ in doubts_of(case, ())] == [True] * doubts
 
 
 @pytest.mark.further
@@ -67,4 +67,4 @@ def test_slow_requests_may_finish_after_the_load(name: str) -> None:
 def test_the_whole_wait_of_a_name_that_never_worked_is_in_doubt(sent_s: float) -> None:
     world = working_until(1, 30)
     hang(world, sent_s, 50, "cancelled", "POST /pay")
-    assert [one.seconds for one in doubts_of(world.case(), ())] == [pytest.approx(50 - sent_s, abs=0.1)]
+    assert [seconds for seconds, _ in doubts_of(world.case(), ())] == [pytest.approx(50 - sent_s, abs=0.1)]

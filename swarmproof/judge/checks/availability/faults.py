@@ -17,7 +17,6 @@ from swarmproof.judge.checks.availability.queued_messages import queued_at
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.history import Ints
 from swarmproof.judge.outages.affected import Clients
-from swarmproof.judge.run_events import Activity
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.faults import (
@@ -252,12 +251,7 @@ def _writes_at_risk(case: Case, fault: FaultRecord, within_ms: int) -> tuple[int
     rows = np.flatnonzero(history.is_acknowledged_write & (history.ret >= since) & (history.ret <= moment))
     reads = np.flatnonzero(history.is_read & (history.call > moment))
     read_back = np.isin(history.key[rows], history.key[reads])
-    more, more_read_back = _changes_at_risk(case.events.activity, since, moment)
-    return len(rows) + more, int(np.count_nonzero(read_back)) + more_read_back
-
-
-def _changes_at_risk(done: Activity, since: int, moment: int) -> tuple[int, int]:
-    """The same of more than keys, where one read may show everything."""
-    at_risk = int(np.count_nonzero(done.changes & done.is_ok & (done.ret >= since) & (done.ret <= moment)))
+    done = case.events.activity  # in the other workloads, one read may show everything
+    changes = int(np.count_nonzero(done.changes & done.is_ok & (done.ret >= since) & (done.ret <= moment)))
     is_read_back = bool((done.reads & done.is_ok & (done.call > moment)).any())
-    return at_risk, at_risk * is_read_back
+    return len(rows) + changes, int(np.count_nonzero(read_back)) + changes * is_read_back

@@ -18,18 +18,19 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
-from swarmproof.judge.history import NEVER, STATUS_OK
+from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rules import NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import length_text
-from swarmproof.judge.run_events import Activity, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
+from swarmproof.records.run.observations import Observation
 from swarmproof.records.workloads import installed
 
 NAME = "liveness"
@@ -86,15 +87,11 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         names = sorted({found.subject for found in unrecovered})
         verdict, reason = VALID, f"{_listed(names)} did not recover, which is tolerated"
     elif working:
-        when = (
-            "again after the faults"
-            if last.healed_s < end_s
-            else "when the load ended, before the last fault was healed"
-        )
+        when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
         verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
     else:
         verdict, reason = UNKNOWN, "no previously successful request got a response after the last fault"
-        observations += [outages_module.of_others("", UNKNOWN, reason)] if by_name else []
+        observations += [Observation(UNPROVEN_RECOVERY, "", reason)] if by_name else []
 
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
     brief = longest_outage(impacts, requests) if requests else reason
@@ -103,7 +100,8 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         evidence |= writes.evidence
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
         if is_worse:
-            observations.append(outages_module.of_others("writes", writes.verdict, writes.reason))
+            kind = NO_RECOVERY if writes.verdict == INVALID else UNPROVEN_RECOVERY
+            observations.append(Observation(kind, "writes", writes.reason))
             is_worse = not accounting.explanation(observations[-1])
         if is_worse or (writes.verdict == VALID and not by_name):
             verdict, reason = writes.verdict, writes.reason
@@ -111,7 +109,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
             brief = reason
     for ledger in unrecovered_ledgers(case, impacts) if verdict == VALID else ():
         text = f"writes to {ledger} had not recovered when the load ended"
-        observations.append(outages_module.of_others(ledger, UNKNOWN, text, has_resumed=True))
+        observations.append(Observation(OPEN_OUTAGE, ledger, text))
         if not accounting.explanation(observations[-1]):
             verdict, reason, brief = UNKNOWN, text, text
             evidence.setdefault("unrecovered_ledgers", []).append(ledger)
@@ -197,18 +195,18 @@ def _listed(names: Sequence[str]) -> str:
 def check_writes(case: Case, bound_s: float) -> Check | None:
     """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
     healed = [fault.healed_ns for fault in case.faults if fault.took_effect and fault.healed_ns is not None]
-    writes = _writes(case)
-    if not healed or not len(writes.call):
+    call, ret, is_ok = _writes(case)
+    if not healed or not len(call):
         return None
     last = max(healed)
     bound_ns = int(bound_s * NS_PER_S)
     # A write that had waited through the outage counts as well as a new one.
-    ended_after = (writes.ret >= last) & (writes.ret != NEVER)
-    after = (writes.call >= last) | ended_after
+    ended_after = (ret >= last) & (ret != NEVER)
+    after = (call >= last) | ended_after
     # One that was called just before the bound could not be acknowledged by then, whatever the store did.
     chance_ns = min(FAIR_CHANCE_NS, bound_ns // 2)
-    tried = int(np.count_nonzero(after & (writes.call <= last + bound_ns - chance_ns)))
-    done = writes.ret[after & writes.is_ok]
+    tried = int(np.count_nonzero(after & (call <= last + bound_ns - chance_ns)))
+    done = ret[after & is_ok]
     evidence: dict[str, Any] = {
         "last_heal_s": round(case.seconds(last), 3),
         "writes_tried_after": int(np.count_nonzero(after)),
@@ -221,7 +219,7 @@ def check_writes(case: Case, bound_s: float) -> Check | None:
         evidence["first_write_after_s"] = round(took_s, 3)
         if took_s <= bound_s:
             return Check(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal", evidence)
-    watched_s = (_watched_until(case, writes) - last) / NS_PER_S
+    watched_s = (max(case.info.load.end_ns or 0, int(np.where(ret != NEVER, ret, call).max())) - last) / NS_PER_S
     if watched_s * NS_PER_S < chance_ns:
         return Check(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it", evidence)
     if not tried:
@@ -236,40 +234,26 @@ def check_writes(case: Case, bound_s: float) -> Check | None:
     return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
 
 
-def _watched_until(case: Case, writes: Activity) -> int:
-    """Return until when writes were tried: the end of the load, or of the last write if that is later."""
-    last_ns = int(np.where(writes.ret != NEVER, writes.ret, writes.call).max())
-    return max(case.info.load.end_ns or 0, last_ns)
-
-
-def _writes(case: Case) -> Activity:
-    """Return the users' writes of all workloads, whatever their outcome."""
+def _writes(case: Case) -> tuple[Ints, Ints, Bools]:
+    """Return the call, the return and the success of the users' writes in all workloads."""
     history, activity = case.history, case.events.activity
     writes, others = history.is_write, activity.changes
-    if case.latency is not None and case.latency.end_ns is not None and case.latency.operations():
-        others = others & (activity.call <= case.latency.end_ns)  # draining a queue after the load is no user's write
     if case.latency is not None and case.latency.operations():
+        others = others & (activity.call <= (case.latency.end_ns or np.inf))  # draining a queue is no user's write
         others = others & ~case.events.in_ledger  # a ledger's write spans retries, so its requests are checked instead
-    return Activity(
+    return (
         np.concatenate([history.call[writes], activity.call[others]]),
         np.concatenate([history.ret[writes], activity.ret[others]]),
         np.concatenate([history.status[writes] == STATUS_OK, activity.is_ok[others]]),
-        np.ones(int(writes.sum() + others.sum()), np.bool_),
-        np.concatenate([np.zeros(int(writes.sum()), np.bool_), activity.reads[others]]),
     )
 
 
 def unrecovered_ledgers(case: Case, impacts: Sequence[Impact]) -> list[str]:
     """Return the names of the ledgers whose writes succeeded once, and failed, hung or ceased after a fault."""
-    ledgers = _ledgers(case).items()
-    return [name for name, ledger in ledgers if _is_unrecovered(case, impacts, *ledger.writes.times())]
-
-
-def _ledgers(case: Case) -> Any:
-    events = case.events
-    if LEDGER in events.others:
-        return resolve_name(str(installed()[LEDGER].pack))(events.others[LEDGER])
-    return events.packed if events.packed_workload == LEDGER else {}
+    ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
+    if LEDGER in case.events.others:
+        ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
+    return [name for name, ledger in ledgers.items() if _is_unrecovered(case, impacts, *ledger.writes.times())]
 
 
 def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowledged: Ints, failed: Ints) -> bool:

@@ -3,9 +3,10 @@
 import heapq
 import math
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import (
@@ -19,14 +20,11 @@ from swarmproof.judge.observations.rules import (
 )
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, Impact, Outage, State
-from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
+from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
-from swarmproof.judge.verdict import INVALID, plural
+from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
-
-if TYPE_CHECKING:
-    from swarmproof.judge.case import Case
 
 #: The key of the unplanned outages in the check's evidence.
 EVIDENCE: Final = "unplanned_outages"
@@ -39,8 +37,6 @@ _UNRECOVERED: Final = {
     (False, True): OPEN_OUTAGE,
 }
 DECISIVE: Final = frozenset(_UNRECOVERED.values())
-
-_VERBS: Final = {FAILED: "failed", HUNG: "hung", STALLED: "stalled"}
 
 
 def of_impacts(impacts: Sequence[Impact], load_end_s: float) -> Iterator[Observation]:
@@ -75,48 +71,47 @@ def why_unrecovered(outage: Outage, last: Impact, load_end_s: float) -> str:
     return f"had not recovered when the load ended, {when}"
 
 
-def of_others(subject: str, verdict: str, text: str, *, has_resumed: bool = False) -> Observation:
-    """Return the observation for a recovery that the history, and not a request name, shows to be missing."""
-    return Observation(_UNRECOVERED[verdict == INVALID, has_resumed], subject, text)
-
-
-def of_incidents(case: "Case", incidents: Sequence[Incident]) -> Iterator[Observation]:
+def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observation]:
     """Yield the observation of each unplanned outage."""
-    bound_s = case.recovery_bound_s
-    load_end_s = case.latency.span().end_s if case.latency else math.inf
-    for one in incidents:
-        if one.is_doubtful:
-            kind, text = OPEN_OUTAGE if one.was_tried and not one.has_ended else SILENCE, f"{one.name} {one.doubt}"
-            if one.symptom == FAILED:
-                if Accounting(case).explanation(Observation(FAILED_REQUESTS, one.name, text)):
+    for incident in incidents:
+        name, text, kind = incident.name, _describe(incident), OUTAGE if incident.has_ended else OPEN_OUTAGE
+        if incident.is_doubtful:
+            kind = OPEN_OUTAGE if incident.was_tried and not incident.has_ended else SILENCE
+            if incident.symptom == FAILED:
+                if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
                     continue
-                text += f"; if that is expected, add --tolerate 'failures{{{one.name}}}'"
-        elif one.symptom == IDLE:
-            kind = OPEN_OUTAGE
-            text = f"a stream of {one.name} was stalled or idle for the last {one.length_s:.0f} s of the load"
-            text += f"; if it is meant to be quiet, add --tolerate 'unrecovered{{{one.name}}}'"
-        elif one.has_ended:
-            kind, text = OUTAGE, f"{one.name} had an outage: it {_VERBS[one.symptom]}"
-        else:
+                text += f"; if that is expected, add --tolerate 'failures{{{name}}}'"
+        elif incident.symptom == IDLE:
+            text += f"; if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'"
+        elif cause := _script_cause(case, incident):
+            text += f", but {cause.omission.value}"
+        elif not incident.has_ended:
             # A later fault has a deadline of its own, so its time does not count.
-            pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > one.end_s)
-            is_late = min([one.last_s, load_end_s, *pending]) - min(one.first_s, one.series_s) >= bound_s
-            kind = LASTING_OUTAGE if is_late else OPEN_OUTAGE
-            ending = f"did not recover within {bound_s:g} s" if is_late else "had not recovered when the load ended"
-            text = f"{one.name} had worked, then {_VERBS[one.symptom]}, and {ending}"
-            if cause := _script_cause(case, one):
-                kind, text = OPEN_OUTAGE, f"{text}, but {cause.omission.value}"
-        yield Observation(kind, one.name, text, _ns(min(one.first_s, one.last_s)), _ns(one.last_s))
+            pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > incident.end_s)
+            until_s = min([incident.last_s, case.outages.requests.end_s, *pending])
+            if until_s - min(incident.first_s, incident.series_s) >= case.recovery_bound_s:
+                kind, text = LASTING_OUTAGE, f"{text}, past the deadline of {case.recovery_bound_s:g} s"
+        yield Observation(kind, name, text, _ns(min(incident.first_s, incident.last_s)), _ns(incident.last_s))
 
 
-def _script_cause(case: "Case", incident: Incident) -> ScriptCause | None:
+def _describe(incident: Incident) -> str:
+    if incident.is_doubtful or incident.is_suspicion:
+        return f"{incident.name} {incident.doubt or incident.symptom}"
+    if incident.symptom == IDLE:
+        return f"a stream of {incident.name} was stalled or idle until the load ended"
+    if incident.has_ended:
+        return f"{incident.name} had an outage: it {incident.symptom}"
+    return f"{incident.name} had worked, then {incident.symptom}, and had not recovered when the load ended"
+
+
+def _script_cause(case: Case, incident: Incident) -> ScriptCause | None:
     if case.latency is None or incident.has_ended:
         return None
     grace = incident.begin_s, incident.begin_s + case.recovery_bound_s
     return script_cause(case.latency, incident.name, (incident.begin_s, int(incident.end_s) + 1), grace)
 
 
-def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
+def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> str:
     """Return the script's omission, if a limit on the recovery time could hold without it; otherwise ""."""
     outages: list[tuple[float, float, ScriptCause | None]] = []
     for impact in case.impacts:
@@ -130,7 +125,7 @@ def why_script_may_miss(case: "Case", holds: Callable[[float], bool]) -> str:
     return next((cause.omission.value for _, _, cause in outages if cause), "")
 
 
-def rows(case: "Case", incidents: Sequence[Incident]) -> list[dict[str, Any]]:
+def rows(case: Case, incidents: Sequence[Incident]) -> list[dict[str, Any]]:
     """Return the worst unplanned outages for verdict.json, in order, with times from the start of the load."""
     worst = set(heapq.nlargest(MAX_PERIODS, incidents, key=_severity))
     return [
@@ -151,12 +146,8 @@ def rows(case: "Case", incidents: Sequence[Incident]) -> list[dict[str, Any]]:
 def summary(incidents: Sequence[Incident]) -> str:
     """Describe the worst unplanned outage in a few words."""
     worst = max(incidents, key=_severity)
-    if worst.is_doubtful:
-        return f"{worst.name} {worst.doubt}, for up to {worst.length_s:.0f} s"
-    if worst.symptom == IDLE:
-        return f"a stream of {worst.name} was stalled or idle for the last {worst.length_s:.0f} s"
-    if not worst.has_ended:
-        return f"an unplanned outage of {worst.name} had not ended after {worst.at_least_s:.0f} s"
+    if worst.is_doubtful or not worst.has_ended:
+        return f"{_describe(worst)} (up to {worst.length_s:.0f} s)"
     names = len({one.name for one in incidents if not one.is_doubtful})
     others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
     return f"longest unplanned outage {length_text(worst.at_least_s, worst.length_s)} ({worst.name}{others})"
@@ -171,14 +162,7 @@ class Recovery(NamedTuple):
     at_least_s: float | None = None
 
 
-class Doubt(NamedTuple):
-    """A sign of an outage that was not measured. `seconds` is the longest that it can have lasted."""
-
-    seconds: float
-    text: str
-
-
-def recovery_of(case: "Case") -> Recovery:
+def recovery_of(case: Case) -> Recovery:
     """Return the longest time that any request name needed after a fault, or that an unplanned outage lasted."""
     impacts = case.impacts
     outages = [one for one in case.unplanned_outages if not one.is_doubtful]
@@ -208,23 +192,23 @@ def _at_most_s(impact: Impact) -> float:
     return math.inf if impact.recovery_s is None else impact.recovery_s
 
 
-def doubts_of(case: "Case", settled: Collection[str | None]) -> Iterator[Doubt]:
-    """Yield what `recovery_of` cannot measure. The user expects trouble from the `settled` names."""
+def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, str]]:
+    """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
-        yield Doubt(period_s, describe_unconfirmed(period_s))
+        yield period_s, describe_unconfirmed(period_s)
     for incident in case.outages.beside_faults:
         name, is_expected = incident.name, incident.name in settled
         if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
             continue
-        text = f"{name} {incident.doubt or _VERBS[incident.symptom]}"
+        text = _describe(incident)
         if not incident.has_ended and incident.symptom in (FAILED, SILENT):
-            yield Doubt(math.inf, f"{text}, and too few later requests show a recovery")
+            yield math.inf, f"{text}, and too few later requests show a recovery"
             continue
         text += f" for up to {incident.length_s:.0f} s, which may have been an outage"
         if incident.is_doubtful and not is_expected:
-            yield Doubt(math.inf, f"{text}; if it is expected, add --tolerate 'outages{{{name}}}'")
+            yield math.inf, f"{text}; if it is expected, add --tolerate 'outages{{{name}}}'"
         else:
-            yield Doubt(incident.length_s, text)
+            yield incident.length_s, text
 
 
 def _severity(incident: Incident) -> tuple[bool, bool, float]:

@@ -20,9 +20,9 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
     if not holds:
         return Result(at_most_s, False, text)
     named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
-    doubt = max(doubts_of(case, named | limited_failures), default=None)
-    if doubt and limit.is_upper and not limit.holds(doubt.seconds):
-        return Result.unknown(limit, doubt.text, at_most_s)
+    doubt_s, doubt = max(doubts_of(case, named | limited_failures), default=(0.0, ""))
+    if doubt and limit.is_upper and not limit.holds(doubt_s):
+        return Result.unknown(limit, doubt, at_most_s)
     # Any such limit demands a recovery, so only a doubtful unit is pointed out.
     why = why_beyond_the_run(limit, case.latency) if case.latency and limit.unit in UNIT_HINTS else misfit(limit)
     return Result(at_most_s, True, text, why and f"may have a wrong unit: {why}")
