@@ -44,7 +44,7 @@ def normal_again_ns(line: Timeline | UserHistory, begin_ns: int, end_ns: int) ->
     if isinstance(line, UserHistory):
         step_ns, usual, from_ns, stop_ns = STEP_NS, 0.0, end_ns, int(line.ends[-1]) + 1
     else:
-        step_ns, usual = NS_PER_S, _usual_errors(line, baseline)
+        step_ns, (_, usual) = NS_PER_S, _usual(line, begin_ns)
         from_ns, stop_ns = (max(end_ns, begin_ns) // NS_PER_S + 1) * NS_PER_S, int(line.end_s) * NS_PER_S
     needed, in_a_row = math.ceil(CALM_NS / step_ns), 0
     for at_ns in range(from_ns, min(from_ns + LOOK_FOR_S * NS_PER_S, stop_ns), step_ns):
@@ -76,8 +76,9 @@ def figures(line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None = No
     # A request that ended later still counts as delayed if it was in flight during the outage.
     late = ((at_s, max(DELAYED_US, _since_us(end_ns, at_s))) for at_s in range(stop, stop + AROUND_S))
     least, most = _slow_successes(line, [*((at_s, DELAYED_US) for at_s in range(first, stop)), *late])
+    is_steady, _ = _usual(line, begin_ns)
     longest = in_a_row = 0
-    for at_s in range(first, min(stop, load_stop)) if _is_steady(line, line.baseline(begin_ns)) else ():
+    for at_s in range(first, min(stop, load_stop)) if is_steady else ():
         in_a_row = 0 if line.at(at_s).ok else in_a_row + 1
         longest = max(longest, in_a_row)
     detection_ns = _first_bad_second_ns(line, first, last)
@@ -190,7 +191,7 @@ def since_s(begin_ns: int, at_ns: int | None) -> float | None:
 def _first_bad_second_ns(line: Timeline, first: int, last: int) -> int | None:
     """Return the end of the first second with unusual errors or an unusual silence."""
     baseline = line.baseline(first * NS_PER_S)
-    is_steady, usual = _is_steady(line, baseline), _usual_errors(line, baseline)
+    is_steady, usual = _usual(line, first * NS_PER_S)
     # An error in the first second may precede the disturbance, unless there were none until then.
     was_clean = baseline[1] > baseline[0] and not usual
     for at_s in range(first, min(last + 2, int(line.end_s))):
@@ -220,16 +221,11 @@ def _longest_gap_s(successes: Rows, by: str, begin_ns: int, end_ns: int) -> floa
     return since_s(0, longest_ns or None)
 
 
-def _is_steady(line: Timeline, baseline: tuple[int, int]) -> bool:
-    """Whether successes were so frequent that a second without one is a sign of trouble."""
-    seconds = range(*baseline, NS_PER_S)
-    return line.ended(*baseline).ok >= MIN_BASELINE and all(line.at(at_ns // NS_PER_S).ok for at_ns in seconds)
-
-
-def _usual_errors(line: Timeline, baseline: tuple[int, int]) -> float:
-    """Return the share of errors that is no sign of trouble: a script may ask for pages that never exist."""
-    shares = (line.ended(at_ns, at_ns + NS_PER_S).share for at_ns in range(*baseline, NS_PER_S))
-    return BACK_FACTOR * max(shares, default=0.0)
+def _usual(line: Timeline, at_ns: int) -> tuple[bool, float]:
+    """Return whether a second without a success is a sign of trouble, and the share of errors that is none."""
+    seconds = [line.at(second_ns // NS_PER_S) for second_ns in range(*line.baseline(at_ns), NS_PER_S)]
+    is_steady = sum(second.ok for second in seconds) >= MIN_BASELINE and all(second.ok for second in seconds)
+    return is_steady, BACK_FACTOR * max((second.share for second in seconds), default=0.0)
 
 
 def _was_waiting(line: Timeline, at_s: int, first: int) -> bool:

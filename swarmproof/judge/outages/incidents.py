@@ -47,7 +47,7 @@ _ENOUGH_NAMES: Final = 3
 def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[Incident]:
     """Return the incidents of all request names, in order of time. Faults began at `faults_s`."""
     latency, subjects, pools = requests.latency, requests.subjects, requests.pools()
-    demand = Demand(latency, requests.load, requests.end_s)
+    demand = Demand(requests)
     found: list[Incident] = []
     pooled: list[Incident] = []
     gaps: list[tuple[str, Gap]] = []

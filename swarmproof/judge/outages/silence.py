@@ -17,12 +17,11 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.judge.outages.periods import MIN_FAILURES, SILENT, Incident
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.evidence import CONNECTS, USERS_ASLEEP, USERS_ENDED, USERS_QUIET, USERS_STARTED
-from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
 from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.records.rates import Stages, parse_stages, rate_at
-from swarmproof.records.run.load_info import LoadInfo
 
 #: The rate before a silence is that of so many seconds.
 _RECENT_S: Final = 10
@@ -47,7 +46,8 @@ class Gap(NamedTuple):
 class Demand:
     """What the users, the schedule and the other names of one run did."""
 
-    def __init__(self, latency: LatencyStore, load: LoadInfo, end_s: float) -> None:
+    def __init__(self, requests: Requests) -> None:
+        latency, load, end_s = requests.latency, requests.load, requests.end_s
         self._latency, self._load, self._end_s = latency, load, end_s
         self._activity, self._begin_s = latency.evidence.activity, latency.span().begin_s
         self._users = max(load.users or 0, self._activity[USERS_STARTED].total())

@@ -7,17 +7,16 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.targets import shared_targets
+from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.traffic.reach import Reach, Reached
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.deploys import MIGRATION, Deploy, Period
 from swarmproof.records.run.faults import FaultRecord
 
 #: With less, few requests can have met both versions.
 _BRIEF_OVERLAP_NS: Final = NS_PER_S
-#: Fewer failures of a request name may be chance.
-_MIN_FAILURES: Final = 3
 #: A version must have had an outage for so many whole seconds before it was replaced, which causes outages too.
 _LAST_SECONDS: Final = 2
-_NAMES_SHOWN: Final = 3
 _ONLY_IDLE: Final = "its traffic could not be told from idle traffic, such as health checks"
 
 
@@ -36,17 +35,18 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
         return None
     if fault.error:
         return Coverage(f"is a deploy that was not completed: {fault.error_line}")
-    load_end_ns = case.info.load.end_ns or (case.latency and case.latency.end_ns) or 0
+    latency = case.latency or LatencyStore()
+    load_end_ns = case.info.load.end_ns or latency.end_ns or 0
     end_ns = deploy.end_ns([one.deploy for one in case.faults], load_end_ns)
     period = deploy.rolled_out(end_ns)
     if period is None or not _seconds_in(period):
         return Coverage("did not test the new version: less than a whole second of load followed the rollout")
-    if not (succeeded := _successes(case, period)):
+    if not (succeeded := _successes(case, latency, period)):
         return Coverage("did not test the new version: no request succeeded after the rollout")
-    if period[1] < load_end_ns and (broken := _broken_names(case, fault, period)):
-        return Coverage(f"deployed a version in which {name_some(broken, _NAMES_SHOWN)} never succeeded")
-    if period[1] < load_end_ns and (down := _names_down_at_end(case, fault, period)):
-        return Coverage(f"deployed a version in which {name_some(down, _NAMES_SHOWN)} had an outage until its end")
+    if period[1] < load_end_ns and (broken := _broken_names(latency, fault, period)):
+        return Coverage(f"deployed a version in which {name_some(broken)} never succeeded")
+    if period[1] < load_end_ns and (down := _names_down_at_end(case, latency, fault, period)):
+        return Coverage(f"deployed a version in which {name_some(down)} had an outage until its end")
     # Connections that move to the other pods during the rollout stay there.
     if deploy.changes and (why := shared_targets(case).get(deploy.service)):
         return Coverage(f"may not have tested the new version: {why}")
@@ -67,33 +67,27 @@ def _seconds_in(period: Period) -> range:
     return range(math.ceil(period[0] / NS_PER_S), period[1] // NS_PER_S)
 
 
-def _successes(case: Case, period: Period) -> int:
+def _successes(case: Case, latency: LatencyStore, period: Period) -> int:
     """Some clients of a ledger report no requests."""
     written = case.events.ledger_acknowledgements
     recorded = int(((written > period[0]) & (written < period[1])).sum())
-    if case.latency is None:
-        return recorded
     seconds = _seconds_in(period)
-    flowing = case.latency.evidence.streams.flowing_seconds().intersection(seconds)
-    return case.latency.outcomes(None, seconds.start, seconds.stop)[0] or len(flowing) or recorded
+    flowing = latency.evidence.streams.flowing_seconds().intersection(seconds)
+    return latency.outcomes(None, seconds.start, seconds.stop)[0] or len(flowing) or recorded
 
 
-def _broken_names(case: Case, fault: FaultRecord, period: Period) -> list[str]:
+def _broken_names(latency: LatencyStore, fault: FaultRecord, period: Period) -> list[str]:
     """The names that worked before and only failed in the new version. The next version makes them recover."""
-    if case.latency is None:
-        return []
     seconds, broken = _seconds_in(period), []
-    for name in case.latency.operations():
-        ok, failed, unknown, _ = case.latency.outcomes(name, seconds.start, seconds.stop)
-        if not ok and failed + unknown >= _MIN_FAILURES:
-            broken += [name] if case.latency.outcomes(name, None, fault.requested_ns // NS_PER_S)[0] else []
+    for name in latency.operations():
+        ok, failed, unknown, _ = latency.outcomes(name, seconds.start, seconds.stop)
+        if not ok and failed + unknown >= MIN_FAILURES:
+            broken += [name] if latency.outcomes(name, None, fault.requested_ns // NS_PER_S)[0] else []
     return broken
 
 
-def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[str]:
+def _names_down_at_end(case: Case, latency: LatencyStore, fault: FaultRecord, period: Period) -> list[str]:
     """The names whose outage, such as a hang, ended only when the new version was replaced."""
-    if case.latency is None:
-        return []
     last, end_s = _seconds_in(period)[-_LAST_SECONDS:], period[1] / NS_PER_S
     # An outage that began during another fault that is still in force may be that fault's.
     others = (one for one in case.faults if one is not fault and one.took_effect)
@@ -108,7 +102,7 @@ def _names_down_at_end(case: Case, fault: FaultRecord, period: Period) -> list[s
         is_unbroken = any(
             int(begin) <= last.start and end_s <= end for outage in outages for begin, end in outage.downtime
         )
-        if is_unbroken or not case.latency.outcomes(one.name, last.start, last.stop)[0]:
+        if is_unbroken or not latency.outcomes(one.name, last.start, last.stop)[0]:
             down.append(one.name)
     return list(dict.fromkeys(down))
 
@@ -129,5 +123,5 @@ def _doubts(case: Case, fault: FaultRecord, deploy: Deploy, period: Period, leve
     if level == Reached.PERHAPS:
         return [f"{what}: {_ONLY_IDLE}"]
     if old := [one.name for one in deploy.running_at(period[0]) if not one.is_new]:
-        return [f"{what}: {name_some(old, _NAMES_SHOWN)} kept the old one"]
+        return [f"{what}: {name_some(old)} kept the old one"]
     return [] if case.clients.is_on_the_way(fault) else [f"{what}: its traffic could not be observed"]

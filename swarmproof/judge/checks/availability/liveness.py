@@ -37,8 +37,6 @@ NAME = "liveness"
 
 _NO_OUTAGE = "no outage"
 
-#: A sentence lists so many request names; the evidence has all.
-NAMES_SHOWN = 3
 #: A write sent less than this (or half the bound) before the deadline says nothing about whether the store recovered.
 FAIR_CHANCE_NS = NS_PER_S
 
@@ -85,7 +83,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         verdict, reason = _verdict_on_names(decisive, last, end_s)
     elif unrecovered:
         names = sorted({found.subject for found in unrecovered})
-        verdict, reason = VALID, f"{_listed(names)} did not recover, which is tolerated"
+        verdict, reason = VALID, f"{name_some(names)} did not recover, which is tolerated"
     elif working:
         when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
         verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
@@ -124,12 +122,12 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
 def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], untimed: list[str]) -> Iterator[str]:
     healed_s = case.impacts[-1].healed_s
     if untimed:
-        yield f"recovery of {_listed(untimed)}: no success after the fault has a response time"
+        yield f"recovery of {name_some(untimed)}: no success after the fault has a response time"
     rare = [name for name, outage in outages.items() if outage.state is State.UNTRIED]
     rare += [incident.name for incident in case.outages.incidents if incident.symptom == TOO_RARE]
     new = (name for name in case.outages.requests.working(case.impacts[0].first) if name not in outages)
     if rare := sorted({*rare, *(name for name in new if not latency.outcomes(name)[OK])}):
-        yield f"recovery of {_listed(rare)}: too rare after the fault, or not requested again"
+        yield f"recovery of {name_some(rare)}: too rare after the fault, or not requested again"
     if outages and healed_s >= latency.span().end_s:
         yield "requests after the last heal: the load ended first"
     elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < healed_s:
@@ -173,12 +171,12 @@ def _verdict_on_names(outages: dict[str, Outage], last: Impact, end_s: float) ->
     names = [name for name, outage in outages.items() if outages_module.why_unrecovered(outage, last, end_s) == why]
     if (probe_s := last.fault.figures.get("probe_ack_s")) is not None:
         why += f" (the supervisor's probe write succeeded after {probe_s:.1f} s)"
-    return INVALID if worst.state is State.FAILS else UNKNOWN, f"{_listed(names)} {why}"
+    return INVALID if worst.state is State.FAILS else UNKNOWN, f"{name_some(names)} {why}"
 
 
 def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
     if unrecovered := impacts[-1].unrecovered:
-        return f"{_listed(unrecovered)} had not recovered when the load ended"
+        return f"{name_some(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])
     if not worst["outage_s"]:
         if impacts[-1].is_observed and any(impact.is_untested for impact in impacts):
@@ -186,10 +184,6 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
         return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
     at_least_s = max(row.get("outage_at_least_s", 0) for row in requests)
     return f"longest outage {length_text(at_least_s, worst['outage_s'])} ({worst['name']})"
-
-
-def _listed(names: Sequence[str]) -> str:
-    return name_some(names, NAMES_SHOWN)
 
 
 def check_writes(case: Case, bound_s: float) -> Check | None:

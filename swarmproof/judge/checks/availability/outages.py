@@ -174,7 +174,9 @@ def recovery_of(case: Case) -> Recovery:
     unrecovered = [name for impact in impacts for name in impact.unrecovered]
     if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
         return Recovery(None, f": {unrecovered[0]} had not recovered when the load ended", least_s)
-    planned_s = max(map(_at_most_s, impacts), default=0.0)
+    # If nobody asked during a fault, the first response after it still bounds the recovery.
+    bounds_s = (impact.resumed_s - impact.begin_s if impact.is_untested else impact.recovery_s for impact in impacts)
+    planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)
     most_s = max([planned_s, *(one.length_s for one in outages)])
     if most_s == math.inf:
         return Recovery(None, " was not measured", least_s)
@@ -183,13 +185,6 @@ def recovery_of(case: Case) -> Recovery:
     remarks = ["an unplanned outage"] * (most_s > planned_s)
     remarks += [f"at most; at least {least_s:.2f} s"] * (most_s - least_s > PRECISE_S)
     return Recovery(round(most_s, 4), f" ({', '.join(remarks)})" if remarks else "", min(least_s, round(most_s, 4)))
-
-
-def _at_most_s(impact: Impact) -> float:
-    """If nobody asked during a fault, the first response after it still bounds the recovery."""
-    if impact.is_untested:
-        return impact.resumed_s - impact.begin_s
-    return math.inf if impact.recovery_s is None else impact.recovery_s
 
 
 def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, str]]:

@@ -60,14 +60,10 @@ def check(case: Case) -> Check | None:
     found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
     if not found:
         return None
-    deciding = [one for one in found if _decides(one) and not accounting.explanation(one)]
+    deciding = [one for one in found if RULES[one.kind].effect != NOTED and not accounting.explanation(one)]
     evidence = {"ended_before_deadline": set(map(type, deciding)) == {_BeforeDeadline}}
     reason = "no service was down or unhealthy without an explanation"
     return Check(NAME, VALID, reason, evidence, observations=tuple(found))
-
-
-def _decides(observation: Observation) -> bool:
-    return RULES[observation.kind].effect != NOTED
 
 
 def _unreplaced_children(case: Case) -> Iterator[Observation]:

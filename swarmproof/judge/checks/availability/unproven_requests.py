@@ -47,10 +47,6 @@ def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterato
     since_s = max(int(latency.span().end_s) - 2, *((at_ns or 0) // NS_PER_S + RELAPSE_S for at_ns in healed))
     for name in names:
         ok, failed, *_ = latency.outcomes(name)
-        if (
-            not ok
-            and failed >= LEAST_FAILURES
-            and latency.outcomes(name, since_s)[1]
-            and not latency.evidence.is_connection_attempt(name)
-        ):
+        is_failing = not ok and failed >= LEAST_FAILURES and latency.outcomes(name, since_s)[1]
+        if is_failing and not latency.evidence.is_connection_attempt(name):
             yield Observation(FAILED_REQUESTS, name, f"all {grouped(failed)} requests of {name} failed")
