@@ -100,7 +100,6 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
     _add_script_causes(impacts, latency, Clients(requests.info.to_json(), ()))
-    return impacts
 
 
 def windows_of(faults: Iterable[FaultRecord], requests: Requests) -> list[Impact]:
