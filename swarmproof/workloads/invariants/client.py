@@ -144,12 +144,17 @@ class InvariantClient(ReadClient):
 
     def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         response = super()._http_request(method, url, *arguments, **options)
+        use = None
         if self.has_begun:
             if not options.get("stream"):
                 self._keep(response)
-            if use := _use_of(response, self._redirects):
-                self._uses.append(use)
-                cast("_ErrorPage", response)._use, response.__class__ = use, _ErrorPage
+            use = _use_of(response, self._redirects)
+        elif _writes((response.history or [response])[0].request):
+            self._uses.clear()  # a login may first try to register, so its last write decides
+            use = _refused_login(response)
+        if use:
+            self._uses.append(use)
+            cast("_ErrorPage", response)._use, response.__class__ = use, _ErrorPage
         return response
 
     def send(self, request: Any, *arguments: Any, **options: Any) -> Any:
@@ -209,6 +214,15 @@ def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | Non
     text = f'{label} was redirected to {path}; if that is expected, add redirects=["{path}"] to @invariant'
     # The status of such a page is 200, so a function that merely checks `ok` has relied on it.
     return _Use(text, status, _ROUTE, is_barrier=True, is_read=True)
+
+
+def _refused_login(response: requests.Response) -> _Use | None:
+    """An anonymous client may get empty lists instead of errors. A conflict only says that something exists already."""
+    status = response.status_code
+    if status < 400 or status == 409 or response.history:
+        return None
+    text = f"its login got {status} from {redact(urlsplit(response.url).path)}; check the credentials"
+    return _Use(f"{text}, or assert status_code == {status} there", status, _STATUS, is_barrier=True, is_read=True)
 
 
 def _has_taken_effect(response: requests.Response, path: str) -> bool:

@@ -86,6 +86,16 @@ def _(client: Any) -> None:
     assert client.get("/instances/healthy-changing").ok
 
 
+LOGINS = {
+    "unknown refused login": lambda client: client.post("/status/400"),
+    "unknown refused after registering": lambda client: (client.post("/checkout"), client.post("/status/422")),
+    "valid registered before": lambda client: (client.post("/status/400"), client.post("/checkout")),
+    "valid refusal is expected": lambda client: client.post("/status/400").status_code in (201, 400),
+}
+for name, login in LOGINS.items():
+    invariant(name, login=login)(lambda client: 0 not in client.get("/rows").json()["rows"])
+
+
 @invariant("valid remembers")
 def _(client: Any) -> None:
     stock = client.get("/instances/healthy-changing").json()["stock"]
