@@ -1,9 +1,11 @@
 """The forms of a command's `ready` key."""
 
 import re
+import socket
+import time
 from contextlib import closing, suppress
 from http import HTTPStatus
-from http.client import HTTPConnection, HTTPException
+from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -15,6 +17,8 @@ RUNNING = "running"
 READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", "log:REGULAR EXPRESSION", or "running"'
 #: A server that accepts and then says nothing is asked again.
 HTTP_ANSWER_WITHIN_S = 2.0
+#: The body may be an endless stream.
+_BODY_WITHIN_S = 0.25
 
 
 class TcpReady(NamedTuple):
@@ -35,8 +39,20 @@ class HttpReady(NamedTuple):
         connection = HTTPConnection(self.host, self.port, timeout=HTTP_ANSWER_WITHIN_S)
         with suppress(OSError, HTTPException), closing(connection):
             connection.request("GET", self.path)
-            return connection.getresponse().status < HTTPStatus.BAD_REQUEST
+            sock = connection.sock
+            with connection.getresponse() as response:
+                _drain(response, sock)
+                return response.status < HTTPStatus.BAD_REQUEST
         return False
+
+
+def _drain(response: HTTPResponse, sock: socket.socket) -> None:
+    """Closing with unread data resets the connection, which crashes the child process of some forking servers."""
+    deadline = time.monotonic() + _BODY_WITHIN_S
+    with suppress(OSError, HTTPException):
+        sock.settimeout(_BODY_WITHIN_S)
+        while time.monotonic() < deadline and response.read1(65_536):
+            pass
 
 
 class LogReady(NamedTuple):
