@@ -163,6 +163,9 @@ class BaseClient:
 class Client(BaseClient):
     """A client with one connection. Subclasses set `request_type`, and define `_session`, `_encode`, `_check`."""
 
+    # Every request uses these, and a lane is a copy, whose other attributes are slower.
+    __slots__ = ("_call", "connection", "last_failure", "pace", "recording")
+
     #: Whether it waits before it replaces a connection that ended without a reply, or with an unreadable one.
     paces_reconnects: ClassVar[bool] = False
 
@@ -231,8 +234,7 @@ class Client(BaseClient):
         length: int = 0,
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
-        *,
-        observer: CallLog | None = None,
+        observer: CallLog | None = None,  # CPython speeds up calls only of functions without keyword-only parameters
     ) -> Any | None:
         """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
 
@@ -270,7 +272,7 @@ class Client(BaseClient):
                 if failure is None or _allow(failure, allow_errors):
                     call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
                     pace.returned(return_ns)
-                    recording.succeeded(name, intended_ns, call_ns, return_ns, length=length, response=reply)
+                    recording.succeeded(name, intended_ns, call_ns, return_ns, length, reply)
                     if observer is not None:
                         observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
                     self.last_failure = failure

@@ -60,6 +60,8 @@ class _Request(NamedTuple):
 class EnvelopeClient(CallClient):
     """`self.client` of an `EnvelopeUser`, with `echo`, `request` and `log`."""
 
+    __slots__ = ("_encoder", "_has_narrow_ids")
+
     request_type = "envelope"
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
@@ -71,7 +73,7 @@ class EnvelopeClient(CallClient):
         if options.value(parsed, "depth") > self.layout.max_id:
             raise options.OptionMistake(f"--depth exceeds the {self.layout.max_id} request ids of this layout")
         # Encoding keeps no state of a connection: one encoder serves all that this client will have.
-        self._pack = self.layout.new_codec(self.codec).encode
+        self._encoder = self.layout.new_codec(self.codec)
         if hurries(user):
             self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
@@ -117,7 +119,7 @@ class EnvelopeClient(CallClient):
             session: Any = self.connection.session
             request_id = session.narrow_id(request_id, has_reply=msg_type != _LOG or type(request) is _Request)
         timestamp_ms = time.time_ns() // 1_000_000
-        data = self._pack(request_id, payload, msg_type, timestamp_ms)
+        data = self._encoder.encode(request_id, payload, msg_type, timestamp_ms, VERSION)
         if type(request) is _Request:
             return request_id, data, None
         return request_id, data, (VERSION, msg_type, request_id, timestamp_ms, payload)

@@ -59,6 +59,9 @@ UNASKED: Final = "unasked reply"
 class Recording:
     """Records the requests of one client: `request_type` and `url` are the same for all of them."""
 
+    # Every request reads these, and the other attributes of an object become slower once it has been copied.
+    __slots__ = ("__dict__", "__weakref__", "_tallies", "breaker", "listeners", "locust_alone")
+
     #: The row for names beyond the limit.
     others = OTHER_NAMES
     role = Role.REQUEST
@@ -148,7 +151,7 @@ class Recording:
         return known
 
     def succeeded(
-        self, name: str, intended_ns: int, call_ns: int, return_ns: int, *, length: int = 0, response: Any = None
+        self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int = 0, response: Any = None
     ) -> None:
         """A request that was answered as it should be."""
         if self.breaker is not None:
