@@ -208,11 +208,13 @@ def only_slows(fault: FaultRecord) -> bool:
     return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
 
 
-def examine(name: str, line: Availability, impacts: Sequence[Impact], stalls: Sequence[Incident] = ()) -> None:
+def examine(
+    name: str, line: Availability, whole: Availability, impacts: Sequence[Impact], stalls: Sequence[Incident] = ()
+) -> None:
     """Add to each impact what happened to one name. Only a name that had succeeded, or stalled, can have an outage."""
     worked_s = line.successes.after(0)
     troubles = [period for impact in impacts if worked_s < impact.begin_s for period in _troubles(line, impact)]
-    incidents = list(outages_around(name, line, troubles, [impact.begin_s for impact in impacts]))
+    incidents = list(outages_around(name, line, troubles, [impact.begin_s for impact in impacts], whole))
     for impact in impacts:
         first = bisect_left(incidents, impact.begin_s - IN_FLIGHT_S - 2 * line.blur_s, key=lambda part: part.last_s)
         until_s = max(impact.next_s, impact.begin_s + IN_FLIGHT_S + 2 * line.blur_s)

@@ -75,13 +75,13 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         history = exact if exact is not None and names and all(map(exact.covers, names)) else None
         return requests.timeline(names, usual_until=impacts[0].first, history=history)
 
-    disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
-    for name in tracked("analysing outages", requests.names):
-        stalls = [stall for stall in find_stalls(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
-        examine(name, timeline(requests.subjects.get(name, [name])), impacts, stalls)
     together = requests.working(impacts[0].first)
     dials = [name for name in latency.rows_in(Role.CONNECT) if together and name not in together]
     whole, pushes = timeline([*together, *dials]), latency.rows_in(Role.PUSH)
+    disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
+    for name in tracked("analysing outages", requests.names):
+        stalls = [stall for stall in find_stalls(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
+        examine(name, timeline(requests.subjects.get(name, [name])), whole, impacts, stalls)
     incidents = sorted(known, key=_FIRST_S)
     for impact in impacts:
         first, stop = (bisect_left(incidents, at_s, key=_FIRST_S) for at_s in (impact.first, impact.next_s))
@@ -91,7 +91,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
         if 0 < impact.resumed_s < end_s and all(outage.state is not State.WORKS for outage in asked.values()):
             # The users went on to other names. Those may never have worked, so their failures convict nobody.
-            examine(ALL_NAMES, whole, [impact])
+            examine(ALL_NAMES, whole, whole, [impact])
             if outage := impact.outages.get(ALL_NAMES):
                 outage.state = State.OPEN if outage.state is State.FAILS else outage.state
                 asked[ALL_NAMES] = outage

@@ -51,13 +51,14 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     found: list[Incident] = []
     pooled: list[Incident] = []
     gaps: list[tuple[str, Gap]] = []
+    whole = requests.timeline(pools[ALL_NAMES]) if ALL_NAMES in pools else None
     for name, members in tracked("looking for outages", [*pools.items(), *subjects.items()]):
-        line = requests.timeline(members)
+        line = whole if whole and name == ALL_NAMES else requests.timeline(members)
         if not line.good:
             found += _never_worked(name, line, demand) if name in subjects else ()
         else:
             cuts_s = [*faults_s, *(outage.first_s for outage in pooled)]
-            (pooled if name in pools else found).extend(_outages(name, line, requests, demand, cuts_s))
+            (pooled if name in pools else found).extend(_outages(name, line, whole or line, requests, demand, cuts_s))
             if name in subjects and not latency.evidence.is_connection_attempt(name):
                 gaps += [(name, gap) for gap in demand.gaps(line)]
         # Of many rare names, some end with a failure.
@@ -90,7 +91,7 @@ def is_witness(incident: Incident) -> bool:
 
 
 def _outages(
-    name: str, line: Availability, requests: Requests, demand: Demand, cuts_s: Sequence[float]
+    name: str, line: Availability, whole: Availability, requests: Requests, demand: Demand, cuts_s: Sequence[float]
 ) -> Iterator[Incident]:
     """Yield the unexpected outages of one timeline."""
     latency, worked, bound_s = line.latency, line.good[0], requests.bound_s
@@ -101,7 +102,7 @@ def _outages(
             if not demand.was_late(*held):
                 yield Incident(name, HUNG, *held, *held, True, held[0], is_partial=True, is_suspicion=True)
     proven = [period for period, is_proven in troubles.items() if is_proven]
-    for outage in outages_around(name, line, troubles, cuts_s):
+    for outage in outages_around(name, line, troubles, cuts_s, whole):
         is_proven = any(first_s <= outage.end_s and outage.begin_s <= last_s for first_s, last_s in proven)
         first = int(outage.series_s)
         if first < worked:  # a cache may be cold, or the script may wait for something to be created

@@ -2,12 +2,13 @@
 
 import heapq
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
+from swarmproof.records.measurements.bursts import Ending
 
 #: Begin and end, in seconds of the monotonic clock.
 Period = tuple[float, float]
@@ -87,17 +88,20 @@ def failures_within(line: Availability, seconds: Iterable[tuple[int, int]]) -> l
 
 
 def outages_around(
-    name: str, line: Availability, troubles: Iterable[Period], cuts_s: Sequence[float] = ()
+    name: str,
+    line: Availability,
+    troubles: Collection[Period],
+    cuts_s: Sequence[float] = (),
+    whole: Availability | None = None,
 ) -> Iterator[Incident]:
     """Yield the outages that contain these unusual periods. Each takes in all that went wrong up to the next successes.
 
-    At `cuts_s` other trouble began, so that two failures long before and after it need not be one outage.
+    At `cuts_s` other trouble began, so that two failures long before and after it need not be one outage. `whole` is
+    the timeline of all names.
     """
     successes, blur_s = line.successes, line.blur_s
-    reaches = [(successes.before(first_s), _resumed_s(line, first_s, last_s)) for first_s, last_s in troubles]
-    for reach in joined(reaches, touching=False):
-        signs = sorted([*line.failures_in(*reach), *line.waits_in(*reach)], key=lambda sign: sign.first_s)
-        parts = _split(line, signs, cuts_s) if signs else []
+    for signs in _series(line, troubles, whole or line):
+        parts = _split(line, signs, cuts_s)
         for part in parts:
             first_s, last_s, needed = part[0].first_s, _last_s(part), successes_needed(line, part, LUCK)
             proof = max(needed, successes_needed(line, signs, LUCK)) if part is parts[-1] else 1
@@ -118,6 +122,27 @@ def outages_around(
             down_s = max(first_s, *(sign.sent_s if sign.ending is None else sign.last_s for sign in part))
             bounds = begin_s, end_s, first_s + blur_s, down_s - blur_s
             yield Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
+
+
+def _series(line: Availability, troubles: Collection[Period], whole: Availability) -> Iterator[list[Sign]]:
+    """Yield the failures and waits between the successes around each trouble.
+
+    A name that nobody requested is not down. So a slow success does not continue an earlier trouble if only other names
+    were requested in between, and worked.
+    """
+    reaches = [(line.successes.before(first_s), _resumed_s(line, first_s, last_s)) for first_s, last_s in troubles]
+    for reach in joined(reaches, touching=False):
+        signs = sorted([*line.failures_in(*reach), *line.waits_in(*reach)], key=lambda sign: sign.first_s)
+        failures = [sign for sign in signs if sign.ending != Ending.SUCCEEDED]
+        worked_s = whole.successes.after(_last_s(failures)) if failures else math.inf
+        earlier = [sign for sign in signs if sign.first_s <= worked_s]
+        later = signs[len(earlier) :]
+        if later and _last_s(earlier) + HANGS_S < later[0].sent_s < line.successes.after(worked_s):
+            for part in earlier, later:
+                if any(first_s <= _last_s(part) and part[0].first_s <= last_s for first_s, last_s in troubles):
+                    yield part
+        elif signs:
+            yield signs
 
 
 def _resumed_s(line: Availability, first_s: float, last_s: float, nth: int = 1) -> float:

@@ -5,7 +5,7 @@ import pytest
 from swarmproof.judge.checks.availability.outages import recovery_of
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.measurements.latency import FAILED
+from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.outages.outage_simulation import CLEAN, STOP, World, checked, result_of
 
 
@@ -43,6 +43,16 @@ def test_later_steps_show_a_recovery_unless_they_fail(broken: str, expected: str
     world.failing = {f"GET /{step}": 1 for step in broken}
     world.users(lambda _, n: f"GET /{'abcdefgh'[n]}", 20, lambda: world.rng.uniform(4, 6))
     assert result_of(checked(world.case())) == expected
+
+
+@pytest.mark.parametrize(("took_s", "has_recovered"), [(0.7, True), (2, True), (12, False)])
+def test_a_slow_success_does_not_prolong_the_outage_of_a_rare_name(took_s: float, has_recovered: bool) -> None:
+    world = World(0, 45).kill(10, 13).breaks("fails", 10, 13).users("GET /", 3, lambda: 0.3)
+    for sent_s in (2, 5, 8, 10.5, 22.5, 38):  # the deadline is at 23 s
+        ended_ns = world.ns(sent_s + (took_s if sent_s == 22.5 else 0.01))
+        world.recorder.record("POST /", world.ns(sent_s), world.ns(sent_s), ended_ns, FAILED if sent_s == 10.5 else OK)
+    assert checked(case := world.case()).verdict == ("valid" if has_recovered else "invalid")
+    assert (3 <= recovery_of(case).seconds <= 3.3) is has_recovered
 
 
 def test_timeouts_beside_many_successes_delay_the_recovery() -> None:
