@@ -43,7 +43,8 @@ for user in classes.values():
     unread = set(options.offered_by) - read - set(options.OF_ALL_USERS)
     changed = {name: environment(**{name: "other"}) for name in unread}
     ignored[user.__name__] = [name for name in unread if not list(options.without_effect(changed[name]))]
-    for name in set(options.offered_by) - unread - {*options.NEEDS, "tls_ca"}:
+    read_to_refuse = ("byte_order", "frame_byte_order", "field_bytes") if user.__name__ == "BadEnvelope" else ()
+    for name in set(options.offered_by) - unread - {*options.NEEDS, "tls_ca", *read_to_refuse}:
         assert not list(options.without_effect(environment(**{name: "other"}))), (user, name)
 print(json.dumps(ignored))
 """
