@@ -135,6 +135,8 @@ class Race:
             result.problem = str(error)
             if error.reply.method == "GET" and self._proof.shows_absence(error.reply):
                 self._explain_absence(error.reply)
+            elif error.reply.method == "POST" and error.reply.status in (400, 404, 409, 422):
+                result.problem += "; if the script has deleted its parent, name a lasting one with example= or scope="
         if result.pairs >= MIN_PAIRS:
             result.busy_pairs = 0
         result.pairs += result.busy_pairs

@@ -70,17 +70,19 @@ def test_missing_writes(sent, named, gone, lost, has_ids):
 
 
 @pytest.mark.parametrize(
-    ("path", "clears", "steps", "lost"),
+    ("sent", "clears", "steps", "lost"),
     [
-        ("/cart/act", True, "abAabBab", None),
-        ("/act", True, "abAabAab", None),
-        ("/cart/orders/act", True, "abaAb", None),
-        ("/cart/orders/act", False, "ab-abABab", 1),
-        ("/cart/orders/act", False, "abAB!abAB", 2),
-        ("/cart/act", False, "ABabab!ABab", 4),
+        ("POST /cart/act", True, "abAabBab", None),
+        ("POST /act", True, "abAabAab", None),
+        ("POST /cart/orders/act", True, "abaAb", None),
+        ("DELETE /lists/orders/7", True, "aaabAb", None),
+        ("DELETE /cart/orders/7", False, "aaa!Ab", 2),
+        ("POST /cart/orders/act", False, "ab-abABab", 1),
+        ("POST /cart/orders/act", False, "abAB!abAB", 2),
+        ("POST /cart/act", False, "ABabab!ABab", 4),
     ],
 )
-def test_a_request_that_names_nothing(monkeypatch, path, clears, steps, lost):
+def test_a_request_that_names_nothing(monkeypatch, sent, clears, steps, lost):
     """Users a and b write, or send the request (A, B). The server loses the latest entry (-) or all (!)."""
     story, collector, owners = Story(), untracked.Untracked(), {}
     users = {name: SimpleNamespace() for name in "ab"}
@@ -92,7 +94,7 @@ def test_a_request_that_names_nothing(monkeypatch, path, clears, steps, lost):
             owners[ref_of(number)] = step
         elif step.isupper():
             times = {"sent_ns": story.now - 2, "ended_ns": story.now - 1}
-            collector.on_attempt(CallOutcome(Kind.HTTP, "POST", path, code=200, answer=Answer.REPLY, **times))
+            collector.on_attempt(CallOutcome(Kind.HTTP, *sent.split(), code=200, answer=Answer.REPLY, **times))
             owners = {ref: user for ref, user in owners.items() if not clears or user != step.lower()}
         else:
             owners = dict(list(owners.items())[: -1 if step == "-" else 0])

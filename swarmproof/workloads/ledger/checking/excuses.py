@@ -118,11 +118,12 @@ class _Excuses:
         return bool(self._tally.copies[row]) and self._audit.writes.return_ns[row] < at_ns and not is_rewritten
 
     def _swept_by(self, kind: OutsideRequests) -> list[str]:
-        """A request to a whole collection may affect all earlier entries."""
-        if self._is_certain(kind):
-            sweeps = bool(kind.path) and not kind.path.rstrip("/").endswith("}")
-        else:
-            sweeps = self._effect == DELETE and self._may_empty(kind)
+        """A request to a whole collection, or to a parent in another one, may affect all earlier entries."""
+        is_certain, segments = self._is_certain(kind), _segments(kind.path)
+        if is_certain and kind.path and not kind.path.rstrip("/").endswith("}"):
+            return self._open_before(kind)
+        is_entry = is_certain and (segments in self._paths or not (segments and self._paths))
+        sweeps = self._effect == DELETE and not is_entry and self._may_empty(kind)
         return self._open_before(kind) if sweeps else []
 
     def _open_before(self, kind: OutsideRequests) -> list[str]:
