@@ -20,6 +20,7 @@ from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.records.run.faults import FaultRecord, append_fault
+from swarmproof.records.run.phases import CurrentPhase
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.building import build_targets
@@ -86,6 +87,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         # Set to end the run, as `swarmproof down` does; the main thread waits for it.
         self.ended = threading.Event()
         self.progress: dict[str, Any] = {}
+        self.phase = CurrentPhase()
         # loading | settling | judging | judged, as reported by the command `status`.
         self.stage = "loading"
         #: Whether the web UI's next test must wait for the exports of the last one.
@@ -301,6 +303,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
                 for record in self.engine.active()
             ],
             "progress": self.progress,
+            "phase": self.phase.to_json(),
             "stage": self.stage,
             "is_exporting": self.is_exporting,
             "links": self.has_peer_links,

@@ -1,4 +1,4 @@
-"""run.json: what was run, where and with what result. Only this module and `load_info` know its keys.
+"""run.json: what was run, where and with what result. Only this module, `load_info` and `phases` know its keys.
 
 The supervisor writes `RunInfo`, and Locust's master its part `load`; they take turns. A writer passes a record with
 only the fields that it sets, and all other keys stay:
@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import Annotated, Any
 
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.phases import Ending, Phase
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.formats import RUN_FORMAT
 from swarmproof.records.storage.json_record import ANY_SIZE, EMPTY, NULL, JsonRecord
@@ -267,6 +268,9 @@ class RunInfo(JsonRecord):
     end_time: float | None = None
     #: Whether the user ended the load early.
     interrupted: bool = False
+    #: Of a supervised load.
+    phases: Sequence[Phase] = ()
+    ending: Ending = Ending()
     #: By the name of the store or cluster.
     final_reads: Mapping[str, FinalRead] = EMPTY
     #: None if no supervisor watched the processes to the end.
