@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.run.faults import FaultRecord
 
 #: The column of outages.csv that lists a fault's outages, and how many: CSV readers limit the size of a cell.
@@ -56,7 +57,8 @@ class Chart:
         """Return columns of equal length, with one row per point of `axis`.
 
         `t` is the middle of the point in seconds since `zero_s`. `p50`, `p99` and `max` are response times in
-        milliseconds, or None if no request ended. `ok`, `failed` and `unknown` are requests per second.
+        milliseconds without quick failures, or None if no other request ended. `ok`, `failed` and `unknown` are
+        requests per second.
         """
         series: dict[str, list[float | None]] = {column: [] for column in ("t", *_TIMES, *_RATES)}
         for first, point in zip(axis, self._read(line, axis), strict=True):
@@ -85,7 +87,8 @@ class Chart:
         return list(points.values())
 
     def _point(self, line: Timeline, first: int, stop: int) -> _Point:
-        times, outcomes = line.histogram(first, stop), line.outcomes(first, stop)
+        times = merge([line.latency.waited(name, first, stop) for name in line.request_names])
+        outcomes = line.outcomes(first, stop)
         self._pause()
         times_us = (*times.percentiles_us((50, 99)), times.max_us)
         return _Point(outcomes, tuple(time_us / 1000 if times.total else None for time_us in times_us))

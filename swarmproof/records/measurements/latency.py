@@ -24,7 +24,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.measurements.bursts import Burst, Ending, from_bytes, to_bytes
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.measurements.histogram import Histogram, checked, merge
+from swarmproof.records.measurements.histogram import Histogram, HistogramSum, checked, merge
 from swarmproof.records.measurements.latency_pages import Pages, Total, histogram_of, outcomes_of
 from swarmproof.records.measurements.latency_recorder import (
     CANCELLED,
@@ -43,6 +43,7 @@ from swarmproof.records.measurements.latency_recorder import (
     warm_up,
 )
 from swarmproof.records.measurements.metric_store import MetricStore
+from swarmproof.records.measurements.quick_failures import QuickFailures
 from swarmproof.records.measurements.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.plain_text import write_csv
@@ -138,6 +139,7 @@ class LatencyStore:
         self._newest_s: int | None = None
         self._blur_ns = 0  # how far seconds of other clocks lie beside ours
         self._pages = Pages()
+        self._quick_failures = QuickFailures()
         self._measured: LatencyStore | None = None
         self._name_limit: RequestNames | None = None
         # The sum over all seconds, kept up to date: a live view asks for it every second.
@@ -214,7 +216,9 @@ class LatencyStore:
                 row = (ok, failed, unknown, cancelled), checked(response), checked(service)
                 self._totals[operation].add(row)
                 packed = bursts.get(second, ())
-                self._pages.add(operation, at_s, (*row, to_bytes(packed, int(second) + exact_ns / NS_PER_S)))
+                with_bursts = (*row, to_bytes(packed, int(second) + exact_ns / NS_PER_S))
+                self._pages.add(operation, at_s, with_bursts)
+                self._quick_failures.add(operation, with_bursts)
                 self.without_response[operation] += sum(burst[1] for burst in packed if burst[0] == Ending.NO_RESPONSE)
                 if not span:  # written before there were spans
                     self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
@@ -360,6 +364,16 @@ class LatencyStore:
             return merge([total.histogram(kind) for total in self._totals_of(operation)])
         seconds = self._pages.by_second(self._names(operation), start_s, end_s)
         return histogram_of((row for _, rows in seconds for row in rows), kind)
+
+    def waited(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> Histogram:
+        """Return the response times without quick failures, such as refused connections. Timeouts count."""
+        times = HistogramSum()
+        for name in self._names(operation):
+            has_failures = any(self.outcomes(name)[FAILED:CANCELLED]) or self.without_response[name]
+            for _, rows in self._pages.by_second([name], start_s, end_s):
+                for row in rows:
+                    times.add(self._quick_failures.removed_from(name, row) if has_failures else row[1])
+        return times.histogram()
 
     def outcomes(
         self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None
