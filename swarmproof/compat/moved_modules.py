@@ -320,7 +320,7 @@ MOVED = {
     "swarmproof.redaction": "swarmproof.core.redaction",
     "swarmproof.registry": "swarmproof.core.registry",
     "swarmproof.remote": "swarmproof.commands.remote",
-    "swarmproof.report._check_names": "swarmproof.report.check_names",
+    "swarmproof.report._check_names": "swarmproof.report.stored_verdict",
     "swarmproof.report._compared_metrics": "swarmproof.report.comparison.compared_metrics",
     "swarmproof.report._conclusion": "swarmproof.report.conclusion",
     "swarmproof.report._deploys": "swarmproof.report.topics.deploys",

@@ -69,7 +69,7 @@ def conclude(
         with _noting_errors(problems, f"{RECORDS_JSON} into {run.path}"):
             write_file_list(run)
         conclusion = judge_and_publish(run, printer, problems, markdown)
-    limits = next((one for one in conclusion.contents.checks if one.get("name") == thresholds.NAME), {})
+    limits = conclusion.contents.stored.check(thresholds.NAME).to_json()
     with contextlib.suppress(OSError, RunDirectoryError):  # these only repeat verdict.json
         update_run_info(run, RunInfo(exit=conclusion.exit_code, threshold_results=limits))
     return conclusion

@@ -36,9 +36,10 @@ from swarmproof.records.run_directory import (
 from swarmproof.records.storage.damage import needs_cross_check, open_salvaged
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.salvage import SalvagedRun
-from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
+from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
 from swarmproof.report.topics.failures import Failure, failures_of
 
 #: What a file that was never written by us may raise when it is taken apart.
@@ -79,10 +80,20 @@ class Contents:
     is_unfinished: bool = field(default=False, init=False)
 
     @property
+    def stored(self) -> StoredVerdict:
+        """verdict.json with typed fields; `verdict` is the same as a dictionary."""
+        return StoredVerdict.from_json(self.verdict)
+
+    @property
+    def example(self) -> Counterexample:
+        """counterexample.json with typed fields. It is false if there is none."""
+        return Counterexample.from_json(self.counterexample or {})
+
+    @property
     def result(self) -> Result:
         """The one result that every output shows."""
         info = self.info
-        return result_of(self.verdict, [*info.harness_problems, *self.problems], info.load.locust_exit)
+        return result_of(self.stored, [*info.harness_problems, *self.problems], info.load.locust_exit)
 
     @property
     def clients_saw(self) -> str:
@@ -96,8 +107,7 @@ class Contents:
         if total.unknown:
             parts.append(f"{count(total.unknown)} with unknown outcome")
         parts.append(f"p99 {times_of(total, [total.p99_us])[0]}")
-        outage = [str(one["brief"]) for one in self.checks if one.get("name") == "liveness" and one.get("brief")]
-        return "; ".join([", ".join(parts), *outage])
+        return "; ".join(filter(None, [", ".join(parts), self.stored.check("liveness").brief]))
 
     @property
     def info(self) -> RunInfo:
@@ -146,7 +156,7 @@ class Contents:
 
     @property
     def checks(self) -> list[dict[str, Any]]:
-        return objects(self.verdict.get("checks"))
+        return [check.to_json() for check in self.stored.checks]
 
 
 def read_contents(run: RunDirectory) -> Contents:
@@ -191,8 +201,7 @@ def read_contents(run: RunDirectory) -> Contents:
 
 def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo) -> None:
     """Check the run again, without storing the result, if its records have damage that verdict.json does not know."""
-    records = next((one for one in contents.checks if one.get("name") == "records"), {})
-    known = mapping(mapping(records.get("evidence")).get("damaged_files"))
+    known = contents.stored.check("records").facts.damaged_files
     if contents.damage.items() <= known.items() and not needs_cross_check(run, info):
         return
     from swarmproof.judge.case import Case  # the pages of a Locust process read runs too, and rarely get here

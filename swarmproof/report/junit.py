@@ -1,14 +1,12 @@
 """junit.xml: one test case per check. Names are stable across runs, because CI servers track cases by name."""
 
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 from xml.etree import ElementTree
 
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
-from swarmproof.report.check_names import by_name
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.json_values import mapping, objects
-from swarmproof.report.result import threshold_verdict
+from swarmproof.report.stored_verdict import StoredCheck, by_name
 from swarmproof.report.topics.failures import failure_lines
 from swarmproof.report.topics.races import finding_lines, race_of
 from swarmproof.report.wording import encodable
@@ -32,30 +30,28 @@ def write_junit(run: RunDirectory, contents: Contents | None = None) -> Path:
 def render_junit(contents: Contents) -> str:
     """Return the text of junit.xml. It has a failure or an error unless the run and its command succeeded."""
     result = contents.result
-    checks = contents.checks or [
-        {"name": "verdict", "verdict": "unknown", "reason": "; ".join(contents.notes) or "the run was not judged"}
-    ]
+    checks = list(contents.stored.checks) or [_error("verdict", "; ".join(contents.notes) or "the run was not judged")]
     if result.harness_problems:
-        checks = [*checks, {"name": "harness", "verdict": "unknown", "reason": "; ".join(result.harness_problems)}]
-    elif result.exit_code != 0 and not any(
-        _TAGS.get(str(one.get("verdict"))) in ("failure", "error") for one in checks
-    ):
-        checks = [*checks, {"name": "verdict", "verdict": "unknown", "reason": result.reason}]
+        checks.append(_error("harness", "; ".join(result.harness_problems)))
+    elif result.exit_code != 0 and not any(_TAGS.get(check.verdict) in ("failure", "error") for check in checks):
+        checks.append(_error("verdict", result.reason))
     if (locust := result.locust) is not None:
-        checks = [
-            {"name": "requests", "verdict": "invalid" if locust.code else "valid", "reason": locust.reason},
-            *checks,
-        ]
+        verdict = "invalid" if locust.code else "valid"
+        checks.insert(0, StoredCheck(name="requests", verdict=verdict, reason=locust.reason))
     limits = [each for check in checks for each in _with_limits(check)]
     return _render_suite(contents.scenario, limits, _reasons(contents), _seconds(contents))
 
 
 def render_single_case(name: str, verdict: str, reason: str) -> str:
     """Return JUnit XML with one test case, for a result that is not that of one run."""
-    return _render_suite(name, [{"name": "verdict", "verdict": verdict, "reason": reason}], "", 0.0)
+    return _render_suite(name, [StoredCheck(name="verdict", verdict=verdict, reason=reason)], "", 0.0)
 
 
-def _render_suite(scenario: str, checks: list[dict[str, Any]], reasons: str, seconds: float) -> str:
+def _error(name: str, reason: str) -> StoredCheck:
+    return StoredCheck(name=name, verdict="unknown", reason=reason)
+
+
+def _render_suite(scenario: str, checks: list[StoredCheck], reasons: str, seconds: float) -> str:
     cases = [_case(scenario, name, check, reasons) for name, check in by_name(checks).items()]
     suite = ElementTree.Element(
         "testsuite",
@@ -75,35 +71,28 @@ def _render_suite(scenario: str, checks: list[dict[str, Any]], reasons: str, sec
     return '<?xml version="1.0" encoding="utf-8"?>\n' + ElementTree.tostring(root, encoding="unicode") + "\n"
 
 
-def _with_limits(check: dict[str, Any]) -> list[dict[str, Any]]:
+def _with_limits(check: StoredCheck) -> list[StoredCheck]:
     """Split the check `thresholds` into one case per threshold, so that a CI server names the missed one."""
-    evidence = mapping(check.get("evidence"))
-    results = objects(evidence.get("results"))
-    if check.get("name") != "thresholds" or not results:
+    if check.name != "thresholds" or not check.limits.results:
         return [check]
     limits = [
-        {
-            "name": f"threshold {result.get('limit')}",
-            "verdict": threshold_verdict(result),
-            "reason": result.get("text", ""),
-        }
-        for result in results
+        StoredCheck(name=f"threshold {result.limit}", verdict=result.verdict, reason=result.text)
+        for result in check.limits.results
     ]
-    if aborted := evidence.get("aborted"):
-        limits.append({"name": "threshold not aborted", "verdict": "missed", "reason": str(aborted)})
+    if aborted := check.limits.aborted:
+        limits.append(StoredCheck(name="threshold not aborted", verdict="missed", reason=aborted))
     return limits
 
 
-def _case(scenario: str, name: str, check: dict[str, Any], reasons: str) -> ElementTree.Element:
-    verdict, reason = (str(check.get(field, "")) for field in ("verdict", "reason"))
+def _case(scenario: str, name: str, check: StoredCheck, reasons: str) -> ElementTree.Element:
+    verdict, reason = check.verdict, check.reason
     case = ElementTree.Element("testcase", classname=_clean(f"swarmproof.{scenario}"), name=_clean(name), time="0")
     tag = _TAGS.get(verdict)
     if tag:
         said = f"not claimed: {reason}" if verdict == "not claimed" else reason
         outcome = ElementTree.SubElement(case, tag, message=_clean(said))
-        example = check.get("counterexample")
-        if isinstance(example, dict):
-            outcome.text = _clean(str(example.get("sentence", "")))
+        if check.counterexample:
+            outcome.text = _clean(check.counterexample.sentence)
         elif (race := race_of(check)) and race.waiver:
             outcome.text = _clean("\n".join(finding_lines(race)))
         elif tag != "skipped":

@@ -43,10 +43,10 @@ def run_markdown(contents: Contents) -> str:
         _left_out(len(summaries)),
         table(*metric_table(metrics)),
         left_out(contents.latency.metrics, metrics),
-        table(LEDGER_COLUMNS, ledger_rows(contents.verdict)),
-        table(EDIT_COLUMNS, edit_rows(contents.verdict)),
+        table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
+        table(EDIT_COLUMNS, edit_rows(contents.stored)),
         fenced(below),
-        *_races(races_of(contents.verdict)),
+        *_races(races_of(contents.stored)),
     ]
     return _joined(parts)
 

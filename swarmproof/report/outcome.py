@@ -19,8 +19,9 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.report.contents import BROKEN, Contents, read_contents
-from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
+from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
 from swarmproof.report.text.lines import because_lines, check_lines, closing_lines, explanation_lines, race_lines
 from swarmproof.report.text.printer import Printer
 
@@ -55,10 +56,10 @@ def _replace_verdict(run: RunDirectory, verdict: Verdict) -> None:
 
 def _stored_outcome(run: RunDirectory) -> object:
     try:
-        stored = mapping(run.read_json(VERDICT_JSON))
+        stored = StoredVerdict.from_json(mapping(run.read_json(VERDICT_JSON)))
     except BROKEN:
         return None
-    return result_of(stored), [(check.get("name"), check.get("verdict")) for check in objects(stored.get("checks"))]
+    return result_of(stored), [(check.name, check.verdict) for check in stored.checks]
 
 
 def check_path(
@@ -112,12 +113,12 @@ def check_path(
 
 def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = ()) -> None:
     """Print each check with its reason, then the counterexample and the closing lines."""
-    found = verdict.to_json()
+    found, example = StoredVerdict.from_json(verdict.to_json()), Counterexample.from_json(verdict.counterexample or {})
     if verdict.taken_for:
         printer.say(f"detected as {verdict.taken_for}")
     for _, text in check_lines(found, label=False):
         printer.say(text)
-    for _, text in [*explanation_lines(found), *because_lines(verdict.counterexample), *race_lines(found)]:
+    for _, text in [*explanation_lines(found), *because_lines(example), *race_lines(found)]:
         printer.evidence(text)
     for problem in verdict.harness_problems:
         printer.error(problem)

@@ -12,8 +12,8 @@ from swarmproof.core.listing import first_clause
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.load_info import LocustExit
-from swarmproof.report.json_values import objects, texts
 from swarmproof.report.numbers import count
+from swarmproof.report.stored_verdict import StoredObservation, StoredVerdict
 from swarmproof.report.topics.ledgers import follower_losses, undeleted_objects
 
 #: By exit code: the headline, and the verdict whose colour it has.
@@ -56,21 +56,19 @@ class Result:
     @property
     def observed(self) -> list[str]:
         """The observations to show beside the result. Those that decide it are in the reasons of their checks."""
-        shown = [
-            one for one in self.observations if one.get("is_listed") and one.get("effect") not in (INVALID, UNKNOWN)
-        ]
-        shown.sort(key=lambda one: bool(one.get("explained_by")))
-        return [
-            f"{one.get('sentence')}, explained by {why}"
-            if (why := one.get("explained_by"))
-            else str(one.get("sentence"))
-            for one in shown
-        ]
+        shown = [ruling for ruling in self.rulings if ruling.is_listed and ruling.effect not in (INVALID, UNKNOWN)]
+        shown.sort(key=lambda ruling: bool(ruling.explained_by))
+        return [", explained by ".join(filter(None, [ruling.sentence, ruling.explained_by])) for ruling in shown]
+
+    @property
+    def rulings(self) -> list[StoredObservation]:
+        """`observations` with typed fields."""
+        return list(map(StoredObservation.from_json, self.observations))
 
     @property
     def has_reservations(self) -> bool:
         """Whether something abnormal is neither explained nor reflected in the verdict."""
-        return any(one.get("effect") == "noted" for one in self.observations)
+        return any(ruling.effect == "noted" for ruling in self.rulings)
 
     @property
     def exit_note(self) -> str:
@@ -96,22 +94,22 @@ def headline_of(exit_code: int) -> tuple[str, str]:
     return _HEADLINES[exit_code]
 
 
-def result_of(verdict: Mapping[str, Any], problems: Sequence[str] = (), locust: LocustExit | None = None) -> Result:
+def result_of(verdict: StoredVerdict, problems: Sequence[str] = (), locust: LocustExit | None = None) -> Result:
     """Derive the result from the contents of verdict.json, which may be empty or damaged.
 
     `problems` are harness errors that the file may lack.
     """
-    harness = tuple(dict.fromkeys([*texts(verdict.get("harness_problems")), *problems]))
-    missed = [str(one.get("reason", "")) for one in objects(verdict.get("checks")) if one.get("verdict") == "missed"]
-    word, code = str(verdict.get("verdict")), None
+    harness = tuple(dict.fromkeys([*verdict.harness_problems, *problems]))
+    missed = [check.reason for check in verdict.checks if check.verdict == "missed"]
+    word, code = verdict.verdict, None
     if harness or word in (VALID, INVALID, UNKNOWN):
         code = exit_code(word, missed_threshold=bool(missed), harness_failed=bool(harness))
-    reason = str(verdict.get("summary") or "")
+    reason = verdict.summary
     if code in (EXIT_HARNESS, EXIT_THRESHOLD):
         reason = (harness or missed)[0]
-    observations = tuple(objects(verdict.get("observations")))
-    not_checked, left_behind = texts(verdict.get("not_checked")), tuple(undeleted_objects(verdict))
-    has_claims = bool(verdict["has_claims"]) if "has_claims" in verdict else old_texts.has_claims(verdict)
+    observations = tuple(observation.to_json() for observation in verdict.observations)
+    not_checked, left_behind = tuple(verdict.not_checked or ()), tuple(undeleted_objects(verdict))
+    has_claims = old_texts.has_claims(verdict.to_json()) if verdict.has_claims is None else verdict.has_claims
     return Result(code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind, has_claims)
 
 
@@ -120,24 +118,14 @@ def process_exit_code(exit_code: int, locust: LocustExit) -> int:
     return (locust.code or exit_code) if locust.has_priority else (exit_code or locust.code)
 
 
-def threshold_verdict(result: Mapping[str, Any]) -> str:
-    """Return "valid", "missed" or "unknown" for one threshold in the evidence of the check `thresholds`."""
-    holds = result.get("holds")
-    return "unknown" if holds is None else "valid" if holds else "missed"
-
-
-def _lost(verdict: Mapping[str, Any]) -> str:
-    losses = verdict.get("losses")
-    if not isinstance(losses, dict):
+def _lost(verdict: StoredVerdict) -> str:
+    if (losses := verdict.losses) is None:
         # A verdict.json of an earlier release has neither key, whatever its checks examined.
-        return "not checked" if "not_checked" in verdict else "see the checks"
-    acknowledged, lost, duplicated = (
-        number if isinstance(number := losses.get(name), int) else 0 for name in ("acknowledged", "lost", "duplicated")
-    )
-    total = f"of {count(acknowledged)} {losses.get('what') or 'acknowledged writes'}"
-    if not losses.get("at_least"):
-        text = f"{count(lost)} {total}"
+        return "see the checks" if verdict.not_checked is None else "not checked"
+    total = f"of {count(losses.acknowledged)} {losses.what}"
+    if not losses.at_least:
+        text = f"{count(losses.lost)} {total}"
     else:
-        text = f"at least {count(lost)} {total}" if lost else f"unknown: no loss proven {total}"
+        text = f"at least {count(losses.lost)} {total}" if losses.lost else f"unknown: no loss proven {total}"
     text = "; ".join([text, *follower_losses(verdict)])
-    return f"{text}; {count(duplicated)} applied more than once" if duplicated else text
+    return f"{text}; {count(losses.duplicated)} applied more than once" if losses.duplicated else text

@@ -12,6 +12,7 @@ from swarmproof.judge.outages.recovery import length_text
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.leadership import Leader
 from swarmproof.report.numbers import count, duration, times_of
+from swarmproof.report.stored_verdict import ExampleOperation
 from swarmproof.report.topics.failures import cut
 
 if TYPE_CHECKING:
@@ -189,8 +190,7 @@ def verdict_sentence(contents: "Contents") -> str:
         case 0:
             return f"No violations found{',' if result.has_reservations else ':'} {result.reason}."
         case 1:
-            example = contents.counterexample or {}
-            sentence = None if "ledger" in example else example.get("sentence")  # a ledger's counts say more
+            sentence = "" if contents.example.ledger else contents.example.sentence  # a ledger's counts say more
             return f"A violation was found: {sentence or result.reason}."
         case 2:
             return f"Evidence is missing: {result.reason}."
@@ -201,35 +201,35 @@ def verdict_sentence(contents: "Contents") -> str:
     return "This run has no verdict." if not contents.notes else f"This run has no verdict: {contents.notes[0]}."
 
 
-def operation_line(operation: dict[str, Any], value_chars: int = 60) -> str:
+def operation_line(operation: ExampleOperation, value_chars: int = 60) -> str:
     """One operation of a counterexample: ``append "7;" to k3``, ``get k3 -> "1;2;"``."""
-    name, key = operation.get("op", "?"), operation.get("key", "?")
+    name, key = operation.op, operation.key
     match name:
         case "get":
-            text = f"get {key} -> {_value(operation.get('out'), value_chars)}"
+            text = f"get {key} -> {_value(operation.out, value_chars)}"
         case "cas":
-            saw = f", saw {_value(operation['out'], value_chars)}" if "out" in operation else ""
-            outcome = "" if operation.get("ok", True) else f" refused{saw}"
-            expect = f" {_value(operation['expect'], value_chars)} ->" if "expect" in operation else ""
-            text = f"cas {key}{expect} {_value(operation.get('value'), value_chars)}{outcome}"
+            saw = f", saw {_value(operation.out, value_chars)}" if operation.has("out") else ""
+            outcome = "" if operation.ok else f" refused{saw}"
+            expect = f" {_value(operation.expect, value_chars)} ->" if operation.has("expect") else ""
+            text = f"cas {key}{expect} {_value(operation.value, value_chars)}{outcome}"
         case "delete":
             text = f"delete {key}"
         case "txn":
-            text = f"{operation.get('name', 'transaction')}: {_steps(operation.get('steps', ()))}"
-            left_out = operation.get("left_out")
+            text = f"{operation.name}: {_steps(operation.steps)}"
+            left_out = operation.left_out
             text += f" (and {left_out} with other keys)" if left_out else ""
-        case _ if "key" not in operation:  # a queue, a set, a counter: the whole store is one thing
-            text = f"{name} {cut(_plain(operation.get('value')), value_chars)}".rstrip()
+        case _ if not operation.has("key"):  # a queue, a set, a counter: the whole store is one thing
+            text = f"{name} {cut(_plain(operation.value), value_chars)}".rstrip()
         case _:
-            text = f"{name} {key} {_value(operation.get('value'), value_chars)}"
-    return f"final {text}" if operation.get("final") else text
+            text = f"{name} {key} {_value(operation.value, value_chars)}"
+    return f"final {text}" if operation.final else text
 
 
-def client_and_node(operation: dict[str, Any]) -> str:
+def client_and_node(operation: ExampleOperation) -> str:
     """``client 3 at n1``; histories of others may name nobody."""
-    client = operation.get("client")
+    client = operation.client
     who = "a client" if client is None else f"client {client}"
-    return f"{who} at {operation['node']}" if operation.get("node") else who
+    return f"{who} at {operation.node}" if operation.node else who
 
 
 def _steps(steps: Iterable[Any]) -> str:
@@ -267,14 +267,14 @@ def _value(value: Any, chars: int) -> str:
 _TICKS_S: Final = 1e-4
 
 
-def operation_times(operation: dict[str, Any], *, after_fault: bool) -> str:
+def operation_times(operation: ExampleOperation, *, after_fault: bool) -> str:
     """``12.304 to 12.306 s``, or counted from the fault: ``+0.004 to +0.006 s``."""
-    call_name, return_name = ("call_after_fault_s", "return_after_fault_s") if after_fault else ("call_s", "return_s")
-    call_s, return_s = operation.get(call_name), operation.get(return_name)
-    if not isinstance(call_s, int | float):
+    call_s = operation.call_after_fault_s if after_fault else operation.call_s
+    return_s = operation.return_after_fault_s if after_fault else operation.return_s
+    if call_s is None:
         return ""
     in_ticks = not after_fault and 0 <= max(call_s, return_s or 0) < _TICKS_S
     scale, form, unit = (1e9, ".0f", "ns") if in_ticks else (1, "+.3f" if after_fault else ".3f", "s")
-    if not isinstance(return_s, int | float):
+    if return_s is None:
         return f"{call_s * scale:{form}} {unit}, never answered"
     return f"{call_s * scale:{form}} to {return_s * scale:{form}} {unit}"

@@ -20,13 +20,14 @@ from swarmproof.compat.aliases.table import (
     METHODS,
     NAMES,
     OVERRIDABLE,
+    RECORD_ARGUMENTS,
 )
 
 
 def has_aliases(name: str) -> bool:
     key = name.removeprefix("swarmproof.")
     tables = (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS, INSERTED_FIELDS, FORMER_MODULES)
-    return any(key in table for table in tables)
+    return any(key in table for table in (*tables, RECORD_ARGUMENTS))
 
 
 def keep_released_names(name: str) -> None:
@@ -51,6 +52,9 @@ def keep_released_names(name: str) -> None:
         owner, _, function = path.rpartition(".")
         holder = getattr(module, owner) if owner else module
         setattr(holder, function, with_old_keywords(getattr(holder, function), renamed))
+    for function in RECORD_ARGUMENTS.get(key, "").split():
+        adapt = import_module("swarmproof.compat.aliases.record_arguments").accepting_dictionaries
+        setattr(module, function, adapt(getattr(module, function)))
     for owner, inserted in INSERTED_FIELDS.get(key, {}).items():
         import_module("swarmproof.compat.aliases.field_order").accept_both_orders(getattr(module, owner), inserted)
 

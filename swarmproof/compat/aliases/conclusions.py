@@ -1,7 +1,7 @@
 """The released functions that concluded a run, on top of `swarmproof.report.conclusion`."""
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,7 +15,9 @@ from swarmproof.records.run.run_info import FinalRead, RunInfo, read_run_info, u
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.conclusion import judge_and_publish
 from swarmproof.report.contents import Contents
-from swarmproof.report.text.lines import threshold_lines
+from swarmproof.report.result import Result, result_of
+from swarmproof.report.stored_verdict import LimitResult, StoredCheck, StoredVerdict
+from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, labelled, threshold_lines
 from swarmproof.report.text.printer import Printer
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -57,7 +59,20 @@ def conclude(
 
 
 def lines(check: Check) -> list[str]:
-    return [text for _, text in threshold_lines(check.to_json())]
+    return [text for _, text in threshold_lines(StoredCheck.from_json(check.to_json()))]
+
+
+def threshold_verdict(result: Mapping[str, Any]) -> str:
+    return LimitResult.from_json(result).verdict
+
+
+def verdict_line(verdict: Mapping[str, Any], *, why: bool) -> Line:
+    result = result_of(StoredVerdict.from_json(verdict))
+    return _headline(result, result.reason if why else "")
+
+
+def _headline(result: Result, reason: str) -> Line:
+    return STYLE_OF_VERDICT.get(result.colour, ""), labelled("verdict", f"{result.headline}   {reason}".rstrip())
 
 
 def tell(

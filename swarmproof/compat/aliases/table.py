@@ -80,6 +80,8 @@ NAMES: Final[dict[str, Renamed]] = {
     ),
     "load.fleet.extension": {"logger": "load.fleet.attachment"},
     "load.fleet.conclusion.verdict": {"read_and_judge": "compat.aliases.conclusions"},
+    "report.result": _in("compat.aliases.conclusions", "threshold_verdict"),
+    "report.text.lines": _in("compat.aliases.conclusions", "verdict_line"),
     "report.outcome": _in("compat.aliases.conclusions", "judge_and_report report_run"),
     "load.fleet.conclusion.summary": {"format_duration": "report.numbers:duration"},
     "load.fleet.recording.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
@@ -324,6 +326,16 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
         for method in ("first", "freed", "stopped")
     },
     "targets.base": {"Context.__new__": _BOARD},
+}
+
+#: Functions that took a part of verdict.json as a dictionary, and now take its record.
+RECORD_ARGUMENTS: Final[dict[str, str]] = {
+    "report.result": "result_of",
+    "report.text.lines": "because_lines check_lines explanation_lines threshold_lines",
+    "report.topics.ledgers": (
+        "compared_ledgers follower_losses ledger_lines ledger_marks ledger_rows ledger_section ledgers_of"
+    ),
+    "report.wording": "client_and_node operation_line operation_times",
 }
 
 #: Fields that 0.2.0 inserted between those of a released dataclass.

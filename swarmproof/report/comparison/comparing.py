@@ -7,11 +7,11 @@ from typing import Any, Final
 from swarmproof.judge.outages.recovery import WORDS
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.report.check_names import by_name
 from swarmproof.report.comparison.compared_metrics import MetricPair, compared_metrics
 from swarmproof.report.comparison.variation import difference
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import is_number
+from swarmproof.report.stored_verdict import StoredCheck, by_name
 from swarmproof.report.topics.ledgers import compared_ledgers
 
 #: Percentiles that are compared, and the share of 100 that each is.
@@ -101,7 +101,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
         _recovery(a, b),
         _checks(a, b),
         notes + about_metrics,
-        compared_ledgers(a.verdict, b.verdict),
+        compared_ledgers(a.stored, b.stored),
         metrics,
     )
 
@@ -115,10 +115,10 @@ def identity(contents: Contents) -> dict[str, Any]:
         "plan": plan_name(contents),
         "seed": contents.info.seed,
         "start_time": start_time(contents),
-        "verdict": contents.verdict.get("verdict") or "not judged",
+        "verdict": contents.stored.verdict or "not judged",
         "headline": contents.result.headline,
         "colour": contents.result.colour,
-        "summary": contents.verdict.get("summary") or "",
+        "summary": contents.stored.summary,
     }
 
 
@@ -201,14 +201,14 @@ def recovery_of(contents: Contents, figure: str) -> dict[str, float] | None:
 
 def _checks(a: Contents, b: Contents) -> list[dict[str, str]]:
     """Each check's answer in both runs, with the reasons where they differ."""
-    ours, theirs = by_name(a.checks), by_name(b.checks)
+    ours, theirs = by_name(a.stored.checks), by_name(b.stored.checks)
     found = []
     for name in dict.fromkeys([*ours, *theirs]):
-        pair = [side.get(name, {}) for side in (ours, theirs)]
-        first, second = (str(check.get("verdict", "–")) for check in pair)
+        pair = [side.get(name, StoredCheck()) for side in (ours, theirs)]
+        first, second = (check.verdict or "–" for check in pair)
         row = {"check": name, "a": first, "b": second}
         has_counts = name.startswith(f"{LEDGER} ")
         if first != second or has_counts:
-            row |= {"reason_a": str(pair[0].get("reason", "")), "reason_b": str(pair[1].get("reason", ""))}
+            row |= {"reason_a": pair[0].reason, "reason_b": pair[1].reason}
         found.append(row)
     return found

@@ -175,7 +175,7 @@ def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited:
         shares.append(min(1.0, failed / sizes[-1]))
     before, after = shares
     result = run.result
-    is_noted = any(one.get("kind") == FAILED_REQUESTS and one.get("effect") == NOTED for one in result.observations)
+    is_noted = any(ruling.kind == FAILED_REQUESTS and ruling.effect == NOTED for ruling in result.rulings)
     is_unaccounted = (is_noted or result.exit_code is None) and not is_limited
     allowed = before + SURE_Z * _share_noise(before, sizes) + (_FEW_FAILURES if is_unaccounted else _MANY_FAILURES)
     if after <= (min(allowed, _MANY_FAILURES) if is_noted and not is_limited else allowed):

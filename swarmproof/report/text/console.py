@@ -74,10 +74,10 @@ def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: b
     lines += [line for fault in contents.faults for line in _fault(contents, fault)]
     lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
-    lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.verdict)]
+    lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.stored)]
     lines += load_lines(contents.load)
     lines += reply_lines(contents.violations)
-    lines += [line for check in contents.checks if check.get("name") == "thresholds" for line in threshold_lines(check)]
+    lines += threshold_lines(contents.stored.check("thresholds"))
     lines += [("dim", labelled("note", note)) for note in contents.notes]
     lines += _verdict(contents, with_races=with_races)
     if contents.run.file(REPORT_HTML).exists():
@@ -98,13 +98,13 @@ def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:
         return []
     lines = [
         (style, text if place else labelled("checks", text.lstrip()))
-        for place, (style, text) in enumerate(check_lines(contents.verdict))
+        for place, (style, text) in enumerate(check_lines(contents.stored))
     ]
-    lines += explanation_lines(contents.verdict)
-    if contents.verdict.get("verdict") == "invalid":
-        lines += because_lines(contents.counterexample or contents.verdict.get("counterexample"))
+    lines += explanation_lines(contents.stored)
+    if contents.stored.verdict == "invalid":
+        lines += because_lines(contents.example)
     if with_races:
-        lines += race_lines(contents.verdict)
+        lines += race_lines(contents.stored)
     return [*lines, ("", ""), *closing_lines(result, contents.clients_saw)]
 
 

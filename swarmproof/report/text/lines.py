@@ -5,9 +5,9 @@ from typing import Any, Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.judge.outages.recovery import recovery_lines
-from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import count
-from swarmproof.report.result import Result, result_of, threshold_verdict
+from swarmproof.report.result import Result
+from swarmproof.report.stored_verdict import Counterexample, StoredCheck, StoredVerdict
 from swarmproof.report.topics.failures import Failure, failure_lines
 from swarmproof.report.topics.generator import generator_lines
 from swarmproof.report.topics.races import finding_lines, races_of
@@ -69,23 +69,17 @@ def reply_lines(violations: Mapping[tuple[str, str], int]) -> list[Line]:
     ]
 
 
-def threshold_lines(check: Mapping[str, Any]) -> list[Line]:
+def threshold_lines(check: StoredCheck) -> list[Line]:
     """One for each limit of a thresholds check (as verdict.json has it), and why the run was ended if it was."""
-    evidence = mapping(check.get("evidence"))
+    evidence = check.limits
     found = [
-        ("" if result.get("holds") else STYLE_OF_VERDICT["missed"],
-         labelled("threshold", f"{_THRESHOLD[threshold_verdict(result)]}  {result.get('text', '')}"))
-        for result in objects(evidence.get("results"))
+        ("" if result.holds else STYLE_OF_VERDICT["missed"],
+         labelled("threshold", f"{_THRESHOLD[result.verdict]}  {result.text}"))
+        for result in evidence.results
     ]  # fmt: skip
-    if aborted := evidence.get("aborted"):
+    if aborted := evidence.aborted:
         found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was aborted because {aborted}")))
     return found
-
-
-def verdict_line(verdict: Mapping[str, Any], *, why: bool) -> Line:
-    """Of verdict.json. `why`: with the reasons in one sentence, for where the checks do not follow."""
-    result = result_of(verdict)
-    return _headline(result, result.reason if why else "")
 
 
 def _headline(result: Result, reason: str) -> Line:
@@ -108,7 +102,7 @@ def closing_lines(result: Result, clients: str = "") -> list[Line]:
     ]
 
 
-def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]:
+def check_lines(verdict: StoredVerdict, *, label: bool = True) -> list[Line]:
     """One for each check of verdict.json; those that have nothing to do with the run share the last.
 
     `label`: with room before them, as below a verdict's line.
@@ -116,33 +110,32 @@ def check_lines(verdict: Mapping[str, Any], *, label: bool = True) -> list[Line]
     room = " " * LABEL if label else ""
     lines: list[Line] = []
     apart = []
-    checks = objects(verdict.get("checks"))
-    width = 13 if any(check.get("verdict") == "not claimed" for check in checks) else 9
-    name_width = min(60, max([15, *(len(str(check.get("name"))) for check in checks)]))
+    checks = verdict.checks
+    width = 13 if any(check.verdict == "not claimed" for check in checks) else 9
+    name_width = min(60, max([15, *(len(check.name) for check in checks)]))
     for check in checks:
-        name, answer = str(check.get("name", "?")), str(check.get("verdict", ""))
+        name, answer = check.name, check.verdict
         if answer == "not applicable":
             apart.append(name)
             continue
         style = STYLE_OF_VERDICT.get(answer, "") if answer != "valid" else ""
-        lines.append((style, f"{room}{name:<{name_width}} {answer:<{width}}{check.get('reason', '')}"))
+        lines.append((style, f"{room}{name:<{name_width}} {answer:<{width}}{check.reason}"))
     if apart:
         lines.append(("dim", f"{room}not applicable: {', '.join(apart)}"))
     return lines
 
 
-def explanation_lines(verdict: Mapping[str, Any]) -> list[Line]:
+def explanation_lines(verdict: StoredVerdict) -> list[Line]:
     """Of verdict.json: what happened in the store's own words, and the page that says how to prevent it."""
     lines: list[Line] = []
-    for check in objects(verdict.get("checks")):
-        told = check.get("explanation")
-        if isinstance(told, dict) and told.get("sentence"):
-            page = f" See {told['page']}" if told.get("page") else ""
-            lines.append(("bold red", labelled("detail", f"{told['sentence']}{page}")))
+    for check in verdict.checks:
+        if (explanation := check.explanation).sentence:
+            page = f" See {explanation.page}" if explanation.page else ""
+            lines.append(("bold red", labelled("detail", f"{explanation.sentence}{page}")))
     return lines
 
 
-def race_lines(verdict: Mapping[str, Any]) -> list[Line]:
+def race_lines(verdict: StoredVerdict) -> list[Line]:
     """Each race that failed, in a form that can be pasted into a bug report."""
     return [
         ("", labelled("", text)) if place else ("bold red", labelled("race", text))
@@ -151,21 +144,21 @@ def race_lines(verdict: Mapping[str, Any]) -> list[Line]:
     ]
 
 
-def because_lines(example: object) -> list[Line]:
+def because_lines(example: Counterexample) -> list[Line]:
     """A counterexample: its sentence, and the operations that prove it."""
-    if not isinstance(example, dict) or not example.get("sentence"):
+    if not example.sentence:
         return []
-    lines = [("bold red", labelled("because", str(example["sentence"])))]
-    fault = example.get("fault")
-    rows = objects(example.get("operations"))
+    lines = [("bold red", labelled("because", example.sentence))]
+    fault = example.fault
+    rows = example.operations
     width = max((len(operation_line(operation)) for operation in rows), default=0)
     for operation in rows:
         relative = f"  (from the fault {operation_times(operation, after_fault=True)})" if fault else ""
         times = operation_times(operation, after_fault=False)
         text = f"{operation_line(operation):<{width}}  {client_and_node(operation)}  {times}{relative}"
         lines.append(("", labelled("", text)))
-    if isinstance(fault, dict):
-        label = "fault between them" if fault.get("is_crash_between") else "nearest fault"
-        nearest = f"{label}: {fault.get('kind')} {fault.get('chosen')} at {float(fault.get('at_s', 0)):.3f} s"
+    if fault:
+        label = "fault between them" if fault.is_crash_between else "nearest fault"
+        nearest = f"{label}: {fault.kind} {fault.chosen} at {fault.at_s:.3f} s"
         lines.append(("", labelled("", nearest)))
     return lines

@@ -1,10 +1,9 @@
 """The races of resources in the reports, from the evidence of their checks in verdict.json."""
 
-from collections.abc import Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from swarmproof.report.json_values import mapping, objects, texts
 from swarmproof.report.numbers import count
+from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
 
 RACE_COLUMNS: Final = ("race", "result", "overlapping pairs", "violations", "5xx")
 
@@ -23,29 +22,29 @@ class Race(NamedTuple):
     waiver: str
 
 
-def race_of(check: Mapping[str, Any]) -> Race | None:
+def race_of(check: StoredCheck) -> Race | None:
     """Return None for any other check."""
-    evidence = mapping(check.get("evidence"))
-    if "race" not in evidence:
+    evidence = check.race
+    if evidence.race is None:
         return None
-    verdict, example = str(check.get("verdict")), tuple[str, ...]()
-    if (requests := texts(evidence.get("requests"))) and not evidence.get("incomplete_records"):
+    verdict, example = check.verdict, tuple[str, ...]()
+    if (requests := evidence.requests) and not evidence.incomplete_records:
         labels = ["at once:", *[""] * (len(requests) - 1), "then:"]
-        lines = zip(labels, [*requests, evidence.get("result")], strict=True)
+        lines = zip(labels, [*requests, evidence.result], strict=True)
         example = tuple(f"{label:<9}{line}" for label, line in lines)
-    numbers = (evidence.get(name) for name in ("pairs", "violations", "errors"))
+    numbers = evidence.pairs, evidence.violations, evidence.errors
     return Race(
-        f"{evidence.get('resource')} {evidence['race']}",
+        f"{evidence.resource} {evidence.race}",
         "waived" if example and verdict == "valid" else verdict,
-        str(check.get("reason")),
-        tuple(count(one) if isinstance(one, int) else "unknown" for one in numbers),
+        check.reason,
+        tuple("unknown" if number is None else count(number) for number in numbers),
         example,
-        str(evidence.get("waiver", "")) if verdict == "invalid" else "",
+        evidence.waiver if verdict == "invalid" else "",
     )
 
 
-def races_of(verdict: Mapping[str, Any]) -> list[Race]:
-    return [race for check in objects(verdict.get("checks")) if (race := race_of(check))]
+def races_of(verdict: StoredVerdict) -> list[Race]:
+    return [race for check in verdict.checks if (race := race_of(check))]
 
 
 def finding_lines(race: Race) -> list[str]:

@@ -16,9 +16,9 @@ from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.records.run_directory import REPORT_HTML
-from swarmproof.report.check_names import by_name
 from swarmproof.report.contents import Contents
 from swarmproof.report.pages.outage_section import unplanned_outages
+from swarmproof.report.stored_verdict import by_name
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.ledgers import ledgers_of
 from swarmproof.running.api.result import (
@@ -132,15 +132,16 @@ def result(exit_code: int, contents: Contents) -> RunResult:
     directory, latency, result = contents.run.path.resolve(), contents.latency, contents.result
     # A full disk may have cut a row short.
     rows = [{column: cell for column, cell in row.items() if cell} for row in contents.outages if row.get("kind")]
+    checks = {name: check.to_json() for name, check in by_name(contents.stored.checks).items()}
     return RunResult(
         verdict=contents.verdict.get("verdict", "unknown"),
         exit_code=exit_code,
         headline=result.headline,
         reason=redact(result.reason),
-        checks=TypeAdapter(dict[str, CheckResult]).validate_python(by_name(contents.checks)),
+        checks=TypeAdapter(dict[str, CheckResult]).validate_python(checks),
         not_checked=result.not_checked,
         has_claims=result.has_claims,
-        operations=contents.verdict.get("operations", 0),
+        operations=contents.stored.operations,
         services={
             name: ServiceStats(
                 one.mean_cpu_percent, one.peak_cpu_percent, one.peak_memory_mib, len(one.restarts_s), one.peak_processes
@@ -150,7 +151,7 @@ def result(exit_code: int, contents: Contents) -> RunResult:
         total=_stats(latency.summary()),
         requests={name: _stats(latency.summary(name)) for name in latency.operations()},
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
-        ledgers={name: _ledger_result(counts) for name, counts in ledgers_of(contents.verdict).items()},
+        ledgers={name: _ledger_result(counts) for name, counts in ledgers_of(contents.stored).items()},
         observations=tuple(map(dict, result.observations)),
         unplanned_outages=tuple(map(dict, unplanned_outages(contents))),
         metrics={info.name: _metric_stats(info) for info in latency.metrics.all()},

@@ -42,6 +42,7 @@ from swarmproof.records.run_directory import (
     RunDirectory,
 )
 from swarmproof.report.result import process_exit_code, result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -253,7 +254,8 @@ class RunCollector(Collector):
 
     def _result(self, run: RunDirectory) -> str:
         info = RunInfo.from_json(self._files.json(run, RUN_JSON))
-        result = result_of(self._files.json(run, VERDICT_JSON), info.harness_problems, info.load.locust_exit)
+        verdict = StoredVerdict.from_json(self._files.json(run, VERDICT_JSON))
+        result = result_of(verdict, info.harness_problems, info.load.locust_exit)
         if result.exit_code == EXIT_VALID and result.locust and process_exit_code(EXIT_VALID, result.locust):
             return _LOCUST_FAILED
         return _RESULTS[result.exit_code]
