@@ -19,7 +19,8 @@ from swarmproof.judge.node_names import NodeNames
 from swarmproof.judge.order.linearizability import Limits, Linearizability, check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.outages.affected import Clients
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, Impact
+from swarmproof.judge.outages.deadline import Deadline, deadlines_of, recovery_deadline
+from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import Incident
@@ -169,8 +170,12 @@ class Case:
 
     @property
     def recovery_bound_s(self) -> float:
-        """The time after a heal within which requests must succeed again."""
-        return self.required("recovery_within_s", RECOVERY_BOUND_S)
+        """The time within which trouble without a fault must end. No fault has a shorter deadline."""
+        return recovery_deadline(self.info).within_s
+
+    @cached_property
+    def deadlines(self) -> dict[FaultPeriod, Deadline]:
+        return deadlines_of(self.info, self.fault_periods)
 
     @cached_property
     def start_ns(self) -> int:

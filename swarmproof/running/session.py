@@ -212,8 +212,9 @@ class Session:
             # Reads at every node would look like load, so the traffic is saved before them.
             self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
         self._read_phase.release_locust()
-        within_s = 0.0 if self._interrupted or self._problems else supervisor.recovery_within_s
+        within_s = 0.0 if self._interrupted or self._problems else supervisor.deadline().within_s
         supervisor.service_watch.check_all(self._read_phase.nodes_not_back, supervisor.last_healed_ns, within_s)
+        self._note_absences()
         self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 
@@ -296,7 +297,7 @@ class Session:
 
     def _read_progress(self, live: LiveProgress) -> None:
         self._leadership.look(time.monotonic_ns())
-        self._supervisor.service_watch.poll_restarts()
+        self._note_absences()
         for line in self._reader.read_new():
             if not self._supervisor.progress:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
@@ -304,6 +305,10 @@ class Session:
             live.show(line)
         self._read_phase.poll()
         live.refresh()
+
+    def _note_absences(self) -> None:
+        if self._supervisor.service_watch.update_absences():
+            self.note(RunInfo(absences=self._supervisor.service_watch.absences).to_json())
 
     def _begin(self, start_ns: int) -> None:
         self.tell_settings()

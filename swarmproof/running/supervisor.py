@@ -17,10 +17,11 @@ from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.faults.scheduling.schedule import parse_fault
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
+from swarmproof.judge.outages.deadline import Deadline, recovery_deadline
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.phases import CurrentPhase
+from swarmproof.records.run.run_info import EvidenceBounds, RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.building import build_targets
@@ -78,8 +79,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._start_order = resolved.start_order if resolved else self._services.graph.start_order()
         self._has_fault_record = False
         self.last_healed_ns = 0
-        evidence = resolved.plan.evidence if resolved else {}
-        self.recovery_within_s = float(evidence.get("recovery_within_s", RECOVERY_BOUND_S))
+        self._evidence = EvidenceBounds.from_json(resolved.plan.evidence if resolved else {})
+        self._faults: dict[int, FaultRecord] = {}
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
         # What targets did by themselves, such as replacing a leader: the time (monotonic ns) and a description.
@@ -157,7 +158,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.engine.end_load()
         self.history.close()
         self.history = SupervisorHistory(run)
-        self._records, self.progress = run, {}
+        self._records, self.progress, self._faults = run, {}, {}
         # Each test has its own key: a value left by an earlier test would look like an unexplained write.
         self.engine = self._new_engine(f"{PROBE_KEY}-{run.path.name}")
         self.service_watch = self.service_watch.next_test()
@@ -319,8 +320,13 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.deaths.append((child, message))
         self.say(message)
 
+    def deadline(self) -> Deadline:
+        """The latest recovery deadline of this test, by what is known so far."""
+        info = RunInfo(evidence=self._evidence, absences=self.service_watch.absences)
+        return recovery_deadline(info, list(self._faults.values()))
+
     def follows_fault(self) -> bool:
-        is_recovering = time.monotonic_ns() < self.last_healed_ns + self.recovery_within_s * 1e9
+        is_recovering = time.monotonic_ns() < self.last_healed_ns + self.deadline().within_s * 1e9
         return bool(self.engine.active() or (self.last_healed_ns and is_recovering))
 
     def _on_action(self, message: str) -> None:
@@ -328,7 +334,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.say(message)
 
     def _write_fault(self, record: FaultRecord) -> None:
-        self._has_fault_record = True
+        self._has_fault_record, self._faults[record.id] = True, record
         self.last_healed_ns = max(self.last_healed_ns, record.healed_ns or 0)
         self.sampler.note_fault(record)
         with self._records_lock:

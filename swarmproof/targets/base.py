@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.run_info import Absence
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks
 from swarmproof.targets.fuse.disk import Disk
@@ -133,6 +134,11 @@ class Member(ABC):
     def recovers(self) -> bool:
         """Whether a container's restart policy restarts it after its last crash."""
         return False
+
+    @property
+    def back_off_s(self) -> float | None:
+        """How long its restart policy waits after its last crash; None if it has no such policy."""
+        return None
 
     @property
     def has_health_check(self) -> bool:
@@ -288,6 +294,10 @@ class Target(ABC):
 
         It first waits until they are healthy, up to `deadline` on the monotonic clock. Errors: TargetError.
         """
+        return ()
+
+    def absences(self) -> Sequence[Absence]:
+        """For a target that follows its members' health itself: when they were down, and what delays their return."""
         return ()
 
     def _rollout(self, members: Sequence[Member], version: Version, site: Site) -> Rollout | None:

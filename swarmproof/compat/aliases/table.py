@@ -178,7 +178,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "compat.aliases.remaining_checks": {
         "FAIR_CHANCE_NS": "judge.checks.availability.liveness",
         "MAX_HUB_LAG_S": "judge.checks.generator",
-        "RECOVERY_BOUND_S": "judge.outages.detection",
+        "RECOVERY_BOUND_S": "judge.outages.deadline",
     },
     "judge.transactions.version_orders": {"smallest_proof": "judge.transactions.order_search"},
     "load.connections.base": {"ConnectionLife": ":BaseConnection", "Sender": ":BaseConnection"},
@@ -219,7 +219,8 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_PERIODS": "judge.outages.charts",
     },
     "judge.outages.impact": {
-        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS RECOVERY_BOUND_S ROLLING"),
+        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS ROLLING"),
+        "RECOVERY_BOUND_S": "judge.outages.deadline",
         "impacts_of": "compat.aliases.outages",
         "LUCK": "judge.outages.periods",
         "STEADY_PER_S": "judge.outages.subjects",

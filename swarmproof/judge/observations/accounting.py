@@ -42,8 +42,7 @@ class Accounting:
 
     def _window_of(self, fault: FaultPeriod) -> tuple[float, float]:
         begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
-        deadline_ns = self._case.recovery_bound_s * NS_PER_S
-        return begin, float("inf") if fault.healed_ns is None else fault.healed_ns + deadline_ns
+        return begin, self._case.deadlines[fault].at_ns
 
     def _possible_causes(self, observation: Observation, rule: Rule, at_ns: int) -> Sequence[FaultPeriod]:
         """A deploy does not explain the failure of a version that it has started. Another fault may."""

@@ -11,7 +11,8 @@ from typing import Final
 
 from swarmproof.judge.outages.availability import HANGS_S, Availability, count_of
 from swarmproof.judge.outages.baseline import Counts, shows_recovery
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, Impact
+from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
+from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.periods import FAILED, LUCK, MIN_FAILURES, TOO_RARE, Incident, successes_needed
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
@@ -35,7 +36,7 @@ def unproven_recoveries(requests: Requests, faults: Sequence[Impact], known: Seq
     whole = timeline(names)
     if not whole.failures or not whole.usual.ok or (whole.usual.failed and not faults):
         return
-    deadline_s = (faults[-1].healed_s if faults else max(whole.failures[0].first_s, usual_until)) + requests.bound_s
+    deadline_s = faults[-1].deadline_s if faults else max(whole.failures[0].first_s, usual_until) + requests.bound_s
     outages = [outage for outage in known if not outage.is_suspicion and not outage.is_doubtful]
     down = {outage.name for outage in outages if not outage.has_ended}
     for outage in outages if faults else ():

@@ -11,6 +11,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import tolerated_share
+from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.judge.outages.periods import IDLE, Incident, Period, failures_within, outages_around
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
@@ -19,8 +20,6 @@ from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 
-#: Requests must work again this long after a heal: twenty election timeouts.
-RECOVERY_BOUND_S: Final = 10.0
 #: Trouble that begins only after the deadline must last this long, and to the end, to count as a relapse.
 RELAPSE_S: Final = 3
 #: A name is missing when at its earlier rate so many more requests would have ended.
@@ -34,7 +33,6 @@ IN_FLIGHT_S: Final = 0.25
 ROLLING: Final = "rolling-kill"
 IN_TURN: Final = (ROLLING, "rolling-restart", "restart")
 
-_SLOWING_KINDS: Final = frozenset({"slow-fsync", "cpu-limit"})
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 
 
@@ -205,7 +203,7 @@ def only_slows(fault: FaultRecord) -> bool:
     if fault.figures.get("new_leader_s") is not None:
         return False
     toxics = set(fault.toxics)
-    return fault.kind in _SLOWING_KINDS or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
+    return fault.slows or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
 
 
 def examine(

@@ -14,6 +14,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
 from swarmproof.judge.outages.closing import unproven_recoveries
+from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
     IN_TURN,
@@ -31,11 +32,9 @@ from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultPeriod, FaultRecord
 from swarmproof.records.steps import tracked
 
-#: The kinds of fault that end a process, and so all its connections.
-_ENDING_KINDS: Final = frozenset({"kill", "term", "power", *IN_TURN})
 _FIRST_S: Final = attrgetter("first_s")
 
 
@@ -105,13 +104,18 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
 def windows_of(faults: Iterable[FaultRecord], requests: Requests) -> list[Impact]:
     """Return an impact without outages for each fault that took effect."""
     impacts: list[Impact] = []
-    healed_s, end_s = 0.0, requests.end_s
-    for fault in sorted((fault for fault in faults if fault.took_effect), key=lambda fault: fault.requested_ns):
+    healed_s, deadline_s, end_s = 0.0, 0.0, requests.end_s
+    faults = sorted((fault for fault in faults if fault.took_effect), key=lambda fault: fault.requested_ns)
+    deadlines = deadlines_of(requests.info, list(map(FaultPeriod.of, faults)))
+    for fault in faults:
         first = math.floor(fault.requested_ns / NS_PER_S - requests.latency.span().blur_s)
         healed_s = max(healed_s, end_s if fault.healed_ns is None else fault.healed_ns / NS_PER_S)
         if impacts:
             impacts[-1].stop, impacts[-1].next_s = first, fault.requested_ns / NS_PER_S
-        impacts.append(Impact(fault, first, int(end_s) + 1, healed_s, bound_s=requests.bound_s))
+        if (deadline := deadlines[FaultPeriod.of(fault)]).within_s > requests.bound_s:
+            deadline_s = max(deadline_s, deadline.at_ns / NS_PER_S)
+        bound_s = max(requests.bound_s, round(deadline_s - healed_s, 1))
+        impacts.append(Impact(fault, first, int(end_s) + 1, healed_s, bound_s=bound_s))
     return impacts
 
 
@@ -181,7 +185,7 @@ def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients
     restarts_s: tuple[float, ...] = ()
     for impact in impacts:
         fault = impact.fault
-        is_restart = fault.kind in _ENDING_KINDS and impact.healed_s < impact.stop - 1
+        is_restart = (fault.ends_nodes or fault.kind in IN_TURN) and impact.healed_s < impact.stop - 1
         if is_restart and clients.hit_all_behind(fault, latency.evidence.destinations):
             restarts_s += (impact.begin_s + (0 if fault.kind in IN_TURN else fault.figures.get("away_s") or 0),)
         impact.restarts_s = restarts_s

@@ -5,7 +5,8 @@ from functools import partial
 from typing import Final
 
 from swarmproof.judge.outages.availability import Availability, Pause
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S, RELAPSE_S
+from swarmproof.judge.outages.deadline import recovery_deadline
+from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role, is_http
@@ -34,7 +35,8 @@ class Requests:
     ) -> None:
         self.latency, self.info, self.load, self.pause = latency, info, info.load, pause
         self.end_s = latency.span().end_s if end_s is None else end_s
-        self.bound_s = RECOVERY_BOUND_S if info.evidence.recovery_within_s is None else info.evidence.recovery_within_s
+        #: For outages without a fault. Each `Impact` has its own.
+        self.bound_s = recovery_deadline(info).within_s
         self.timeline = partial(Availability, latency, end_s=self.end_s, pause=pause)
         evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]
         last = {name: max(latency.seconds(name), default=0) for name in rows}

@@ -25,6 +25,9 @@ QUIET_FROM_S: Final = "quiet_from_s"
 QUIET_UNTIL_S: Final = "quiet_until_s"
 #: The kinds that act on connections or packets.
 NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
+#: For stored runs whose records lack these traits.
+OLD_DEADLY_KINDS: Final = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
+_OLD_SLOWING_KINDS: Final = frozenset({"slow-fsync", "cpu-limit"})
 
 
 @dataclass(slots=True)
@@ -67,6 +70,16 @@ class FaultRecord:
     #: The parts of `observed` but the election: the evidence of the effect, and what followed. Read them as `effect`.
     seen_first: str = ""
     seen_later: str = ""
+    #: Its kind is meant to delay requests. Read it as `slows`, and `is_deadly` as `ends_nodes`.
+    only_slows: bool = False
+
+    @property
+    def ends_nodes(self) -> bool:
+        return self.is_deadly or self.kind in OLD_DEADLY_KINDS
+
+    @property
+    def slows(self) -> bool:
+        return self.only_slows or self.kind in _OLD_SLOWING_KINDS
 
     @property
     def effect(self) -> str:
@@ -152,7 +165,7 @@ def _record_in(line: str) -> FaultRecord | None:
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)
     times = (record.id, record.requested_ns, record.effect_ns, record.healed_ns)
     tables = (record.before, record.after, record.figures)
-    flags = (record.took_effect, record.was_checked, record.is_deadly, record.ended_early)
+    flags = (record.took_effect, record.was_checked, record.is_deadly, record.ended_early, record.only_slows)
     lists = (record.not_recovered, record.chosen_names, record.toxic_names)
     numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))
     fit = (

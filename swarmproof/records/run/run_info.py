@@ -137,6 +137,23 @@ class EvidenceBounds(JsonRecord):
     writes_before_kill: Annotated[float, ANY_SIZE] | None = None
 
 
+class Absence(JsonRecord):
+    """A service went down without being a fault's victim, and something other than a heal is to bring it back."""
+
+    service: str = "?"
+    #: When it exited or was found unready, and for how long its probes may have been failing by then.
+    down_ns: int = 0
+    has_exited: bool = False
+    unnoticed_s: float = 0.0
+    #: The wait before its restart: as measured, or until then as its restart policy says.
+    back_off_s: float = 0.0
+    #: How long its first start took, and how long its probes may take to find it ready.
+    start_s: float = 0.0
+    probes_s: float = 0.0
+    #: None unless it was seen to be ready again.
+    ready_ns: int | None = None
+
+
 class FinalRead(JsonRecord):
     """How far the final reads of one store got."""
 
@@ -253,6 +270,9 @@ class RunInfo(JsonRecord):
     tolerate: Sequence[str] = ()
     evidence: EvidenceBounds = EvidenceBounds()
     origin: Origin = Origin()
+
+    # Kept up to date by the supervisor, for the recovery deadline.
+    absences: Sequence[Absence] = ()
 
     # Written by Locust's master.
     #: Whether the run writes records.json when it finishes; earlier releases did not.

@@ -13,8 +13,9 @@ from typing import Any
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.judge.checks.performance.limits import as_written, limit_table
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
+from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.run.run_info import EvidenceBounds, RunInfo
 from swarmproof.running.api.execution import OpenedPlan, for_host, open_plan, plan_file
 from swarmproof.running.api.options import as_json
 from swarmproof.running.plan.networks import is_all_in_namespaces
@@ -78,8 +79,7 @@ class BasePlan:
 
     @property
     def recovery_within_s(self) -> float:
-        given = self.plan.evidence.get("recovery_within_s")
-        return RECOVERY_BOUND_S if given is None or isinstance(given, str | bool) else given
+        return recovery_deadline(RunInfo(evidence=EvidenceBounds.from_json(self.plan.evidence))).within_s
 
     def variant(self, title: str, faults: Sequence[FaultSpec], run_time_s: int, **load: Any) -> Values:
         """The plan's values with other faults, another run time and changes to `[load]`, where None removes a key.

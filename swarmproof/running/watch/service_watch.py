@@ -15,6 +15,7 @@ from typing import Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END, in_one_line
 from swarmproof.running.watch.child_watch import ChildWatch
 from swarmproof.targets.base import Member, Target
@@ -152,6 +153,8 @@ class ServiceWatch:
         self._children: list[ChildWatch] = []
         self._children_thread: threading.Thread | None = None
         self._not_checked: list[str] = []
+        #: As of the last `update_absences`.
+        self.absences: list[Absence] = []
 
     def next_test(self) -> "ServiceWatch":
         """Return the watch for a further test on the same targets. What is still broken counts for that too."""
@@ -190,6 +193,13 @@ class ServiceWatch:
         """Note the time of restarts. Call it often: a process keeps only its latest start."""
         for service in list(self._services.values()):
             service.poll(reads_health=False)
+
+    def update_absences(self) -> bool:
+        """Return whether `absences` has changed. Call it as often as `poll_restarts`, which it includes."""
+        self.poll_restarts()
+        found = [absence for target in self._targets for absence in target.absences()]
+        before, self.absences = self.absences, found
+        return before != self.absences
 
     def note_exit(self, process: Node, message: str, *, follows_fault: bool) -> None:
         """Record an exit that no fault asked for. Any thread may call it."""

@@ -5,7 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.judge.checks.observations import failed_requests
+from swarmproof.judge.outages.deadline import Deadline
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.run_info import RunInfo
 
 S = 10**9
@@ -18,6 +20,7 @@ def test_only_a_majority_is_noted(failures, notes):
         at_ns = (1005 if number < failures else 1020) * S + number
         recorder.record("GET /", at_ns, at_ns, at_ns + 1000, FAILED if number < failures else OK)
     store.add(recorder.take())
-    kill = SimpleNamespace(requested_ns=1004 * S, healed_ns=1006 * S, title="kill")
-    case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], recovery_bound_s=5)
+    kill = FaultPeriod("kill", 1004 * S, 1004 * S, 1006 * S)
+    deadlines = {kill: Deadline(5, "", kill.healed_ns)}
+    case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], deadlines=deadlines)
     assert ["tolerate failures" in one.text for one in failed_requests(case)] == [True] * notes

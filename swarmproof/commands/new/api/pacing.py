@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
+from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 
 RESTART_AFTER_S: Final = 2
 #: So many writers are tried at once. The users wait long enough to keep fewer requests than that in flight on average.

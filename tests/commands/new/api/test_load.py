@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Measured, pace_for
-from swarmproof.judge.outages.detection import RECOVERY_BOUND_S
+from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from tests.commands.new.api.application import Handler, description
 from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 
