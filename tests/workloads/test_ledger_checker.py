@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from swarmproof.judge import judge
 from swarmproof.judge.case import Case
+from swarmproof.judge.data.write_marks import MAX_MARKS
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.histories.events import EventLog
@@ -26,7 +27,7 @@ from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
 from swarmproof.report.pages.html import render_html
 from swarmproof.running.api.execution import result
-from swarmproof.workloads.ledger.checking.evidence import MAX_MARKS, MAX_REFS
+from swarmproof.workloads.ledger.checking.evidence import MAX_REFS
 
 
 class Shop:

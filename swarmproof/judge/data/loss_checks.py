@@ -72,7 +72,7 @@ def unless_late(search: Callable[[Collection[int]], Losses], asked: Asked) -> Ch
             late = ", ".join(node_labels(asked.outdated))
             why = asked.why_outdated or f"{late} had not caught up before the final reads"
             found.undecided = f"{why}: writes missing there may not be lost"
-    return found.as_check()
+    return found.as_check(asked.start_ns)
 
 
 class SessionlessChecker(Checker):

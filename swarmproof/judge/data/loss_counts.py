@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Any, Final
 
+from swarmproof.judge.data.write_marks import TimedWrite, marks
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.histories.operations import OK
@@ -62,6 +63,8 @@ class Losses:
     example: dict[str, Any] | None = None
     evidence: dict[str, Any] = field(default_factory=dict)
     not_checked: tuple[str, ...] = ()
+    #: The lost writes, if the history shows which they are: (key or value, sent, acknowledged), in nanoseconds.
+    missing: list[tuple[Any, int, int]] = field(default_factory=list)
 
     def may_hide(self, losses: str, advice: str, *, is_foreign: bool = False) -> None:
         """Note that the writes were chosen so that no read could show these `losses`.
@@ -74,12 +77,17 @@ class Losses:
         else:
             self.undecided = self.undecided or f"no read can show {losses}; {advice}"
 
-    def as_check(self) -> Check:
-        """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes."""
+    def as_check(self, start_ns: int | None = None) -> Check:
+        """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes.
+
+        With `Asked.start_ns`, the report's timeline shows the `missing` writes.
+        """
         verdict, reason = self._verdict()
         evidence = {**self.evidence, "acknowledged_writes": self.acknowledged}
         if verdict != UNKNOWN:
             evidence |= {"lost_writes": self.lost, "duplicated_writes": self.duplicated, "lost_at_least": self._bound}
+        if self.lost and self.missing and start_ns is not None:
+            evidence["marks"] = marks("lost", map(TimedWrite._make, self.missing), start_ns)
         left_out = (self.undecided,) if self.undecided and verdict == INVALID else ()
         examined = Examined(self.acknowledged, f"acknowledged {self.unit}s")
         return Check(

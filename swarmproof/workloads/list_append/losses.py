@@ -56,6 +56,9 @@ def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
         found.undecided = "the same element was appended twice: the two writes cannot be distinguished"
     if final.of:
         found.lost = found.evidence["lost_appends"] = len(lost)
+    for row in lost:
+        writer = appends.transaction[row]
+        found.missing.append((history.keys[appends.key[row]], moments.call[writer], moments.ret[writer]))
     if lost:
         first = min(lost, key=lambda row: moments.call[appends.transaction[row]])
         found.example = _example(history, first, lost[first])

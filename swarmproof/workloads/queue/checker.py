@@ -124,6 +124,7 @@ def losses(events: Sequence[Event]) -> Losses:
             never_received += len(missing)
             found.lost += len(missing) - unknown
             found.at_least |= bool(unknown)
+            found.missing += [(send.value, send.call_ns, end_ns(send)) for send in missing]
     if never_received:
         found.reason = _never_received(never_received, found.acknowledged)
         if taken := never_received - found.lost:
@@ -219,7 +220,7 @@ class QueueChecker(Checker):
         own = judged_apart(
             events, partial(check, in_order=in_order, linearizable=linearizable, start_ns=asked.start_ns)
         )
-        found = merged(own, losses(events).as_check())
+        found = merged(own, losses(events).as_check(asked.start_ns))
         if in_order and not linearizable:
             found.not_checked += ("receives that found the queue empty",)
         if in_order:

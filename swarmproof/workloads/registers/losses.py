@@ -60,6 +60,7 @@ def losses(events: Sequence[Event], initial: Any = None, start_ns: int | None = 
         register = _Register(key, versions, reads[key], initial)
         lost = register.lost()
         found.lost += len(lost)
+        found.missing += [(key, version.event.call_ns, end_ns(version.event)) for version in lost]
         if lost:
             first = next(iter(lost))
             examples.append((key, first, *lost[first]))

@@ -79,13 +79,17 @@ def losses(events: Sequence[Event], *, is_foreign: bool = False) -> Losses:
     reads = [event for event in events if event.what == "read"]
     final = FinalReads((read.key, read) for read in reads if read.final)
     shown = {key: [(one.call_ns, set(map(element, one.value))) for one in of_key] for key, of_key in final.of.items()}
-    lost = sum(
-        any(end_ns(add) < call_ns and element(add.value) not in seen for call_ns, seen in shown.get(add.key, ()))
+    missing = [
+        (add.value, add.call_ns, end_ns(add))
         for add in added
-    )
+        if any(end_ns(add) < call_ns and element(add.value) not in seen for call_ns, seen in shown.get(add.key, ()))
+    ]
+    lost = len(missing)
     times_added = _times_added(events)
     twice = {(one.key, name) for one in reads if one.status == OK and one.told for name in _surplus(one, times_added)}
-    found = Losses("element", len(added), lost, len(twice), undecided=final.gap(last_acknowledged(added)))
+    found = Losses(
+        "element", len(added), lost, len(twice), undecided=final.gap(last_acknowledged(added)), missing=missing
+    )
     found.evidence = {"acknowledged_elements": len(added), "lost_elements": lost} if final.of else {}
     if len({(add.key, element(add.value)) for add in added}) < len(added):
         found.may_hide("a lost add of an element that was added again", _ADD_ONCE, is_foreign=is_foreign)

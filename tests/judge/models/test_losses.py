@@ -141,6 +141,16 @@ def test_times_count_from_the_start_of_the_load(model: str) -> None:
     assert all(1 <= one["call_s"] < 1.001 for one in example["operations"])
 
 
+@each_model
+def test_lost_writes_are_marked_when_they_were_acknowledged(model: str) -> None:
+    events, _ = simulated(model, rolled_back=9)
+    in_ms = [event._replace(call_ns=event.call_ns * 10**6, return_ns=event.return_ns * 10**6) for event in events]
+    marks = losses(model, in_ms, start_ns=0).evidence.get("marks", [])
+    rolled_back = [event.return_ns / 1000 for event in events if 31 < event.client <= 40]
+    # A sum does not show which writes it lacks.
+    assert [mark["acknowledged_s"] for mark in marks] == ([] if model in ("bank", "counter") else rolled_back)
+
+
 @pytest.mark.parametrize("kind", KEEPS)
 def test_no_isolation_level_is_accused_of_losing_register_writes(kind: str) -> None:
     events = [as_registers(event) for event in history(kind, 1000, keys=3, clients=12)]

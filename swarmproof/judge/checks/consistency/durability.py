@@ -17,6 +17,7 @@ from swarmproof.judge.counterexamples.losses import losses
 from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.data.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
 from swarmproof.judge.data.overwritten_writes import is_unverified_after, missed_writes, overwritten
+from swarmproof.judge.data.write_marks import TimedWrite, marks
 from swarmproof.judge.findings import LOST, Finding
 from swarmproof.judge.history import APPEND, NEVER, NONE, STATUS_OK, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural, share
@@ -71,6 +72,12 @@ def _answer(case: Case, acknowledged: Ints) -> Check:
         keys = tuple(history.keys[key] for key in lost)
         by_reason = losses(case)
         evidence["losses"] = [loss.to_json() for loss in by_reason]
+        timed = (
+            TimedWrite(history.keys[key], history.call[row], history.ret[row])
+            for key, (rows, _) in lost.items()
+            for row in rows
+        )
+        evidence["marks"] = marks("lost", timed, case.start_ns)
         explanation = explain_losses(case, by_reason)
         return Check(NAME, INVALID, reason, evidence, _plainest(case), invalid_keys=keys, explanation=explanation)
     if why := next(_gaps(case, written, missing, uncovered), ""):

@@ -7,6 +7,7 @@ import numpy as np
 
 from swarmproof.core.redaction import redact
 from swarmproof.judge.checker import Asked
+from swarmproof.judge.data.write_marks import TimedWrite, marks
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped
@@ -15,9 +16,8 @@ from swarmproof.records.histories.ledgers import DELETE, SAW, WRITE
 from swarmproof.workloads.ledger.checking.findings import REFUSED_EDITS, WRITE_KINDS, Finding
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
 
-#: For each kind of violation. Beyond `MAX_MARKS`, a mark stands for all writes in a short period.
+#: For each kind of violation.
 MAX_REFS: Final = 1000
-MAX_MARKS: Final = 500
 MAX_EXAMPLES: Final = 5
 #: Writes acknowledged this shortly before a fault may not be durable yet.
 RECENT_NS: Final = 2_000_000_000
@@ -54,20 +54,14 @@ def details(writes: Writes, copies: Ints, findings: Mapping[str, Sequence[Findin
         keys = [finding.key if kind in WRITE_KINDS else redact(finding.key) for finding in found]
         evidence[f"{kind}_refs"] = list(dict.fromkeys(keys))[:MAX_REFS]
         evidence["examples"] += [_example(finding, writes, copies, asked) for finding in found[:MAX_EXAMPLES]]
-        evidence["marks"] += marks(kind, np.array([finding.step.call_ns for finding in found], np.int64), keys, asked)
+        evidence["marks"] += marks(kind, map(_timed, keys, found), asked.start_ns)
     return evidence
 
 
-def marks(kind: str, call: Ints, refs: Sequence[str], asked: Asked) -> list[dict[str, Any]]:
-    """`call` is ascending."""
-    periods = np.arange(len(call))
-    if len(call) > MAX_MARKS:
-        periods = (call - call[0]) // (np.ptp(call) // MAX_MARKS + 1)
-    _, firsts, counts = np.unique(periods, return_index=True, return_counts=True)
-    return [
-        {"kind": kind, "at_s": seconds(int(call[first]), asked), "ref": refs[first], "count": count}
-        for first, count in zip(firsts.tolist(), counts.tolist(), strict=True)
-    ]
+def _timed(key: str, finding: Finding) -> TimedWrite:
+    step = finding.step
+    is_acknowledged = step.outcome == ACKNOWLEDGED and step.return_ns != LARGEST
+    return TimedWrite(key, step.call_ns, step.return_ns if is_acknowledged else None)
 
 
 def _example(finding: Finding, writes: Writes, copies: Ints, asked: Asked) -> dict[str, Any]:
