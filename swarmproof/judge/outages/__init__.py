@@ -16,8 +16,9 @@ subjects          the request names that are examined, alone and together
 silence           periods in which a busy name has no request at all
 stalls            streams that waited unusually long for data
 incidents         the outages and silences that the requests alone show
-closing           failures at the end of the load that prove no outage, but leave a recovery in doubt
+closing           whether the requests after the last deadline are as good as those of the baseline
 impact            the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold
+ending            what a load still has to wait for
 figures           counts and response times around an outage
 charts            the series and outage bands of the live page and the report
 costs             outages.csv

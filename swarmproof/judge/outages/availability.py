@@ -122,7 +122,8 @@ def _coalesced(bursts: _Bursts) -> _Bursts:
 class Availability(Timeline):
     """A timeline with the `successes`, `failures` and `waits` of its requests. It knows nothing about faults.
 
-    The seconds before `usual_until` show what is usual; by default, the first two with a success do.
+    The seconds before `usual_until` show what is usual; by default, the first two with a success do. Failures before
+    `warm_s`, the end of the warm-up, are not usual.
     """
 
     def __init__(
@@ -132,6 +133,7 @@ class Availability(Timeline):
         end_s: float,
         *,
         usual_until: int | None = None,
+        warm_s: float = 0.0,
         history: UserHistory | None = None,
         pause: Pause = lambda: None,
     ) -> None:
@@ -162,11 +164,12 @@ class Availability(Timeline):
         self._active = list(self.seconds)
         #: The seconds with a success, in order.
         self.good = [at_s for at_s, counts in self.seconds.items() if counts.ok]
-        early = self.failures_in(self.good[0], self.usual_until) if self.good else []
+        first = self.good[0] if self.good else self.usual_until
+        if self.failures_in(first, warm_s) and self.counts(math.ceil(warm_s), self.usual_until).ok:
+            first = math.ceil(warm_s)
+        early = (burst for burst in self.failures_in(first, self.usual_until) if burst.ended_s < self.usual_until)
         #: The requests that ended in the usual seconds, from the first success on.
-        self.usual = Counts(
-            self.counts(0, self.usual_until).ok, count_of(burst for burst in early if burst.ended_s < self.usual_until)
-        )
+        self.usual = Counts(self.counts(first, self.usual_until).ok, count_of(early))
 
     def _dated_counts(self) -> Iterator[tuple[int, float, float]]:
         for first_s, count in zip(self.successes.firsts, self.successes.counts, strict=True):
@@ -178,6 +181,10 @@ class Availability(Timeline):
         """Count the successes and failures of these seconds."""
         seconds = [self.seconds[at_s] for at_s in self.active(first, stop)]
         return Counts(sum(counts.ok for counts in seconds), sum(counts.failed for counts in seconds))
+
+    def between(self, begin_s: float, end_s: float) -> Counts:
+        """Count the successes and failures of this period."""
+        return Counts(round(self.successes.between(begin_s, end_s)), count_of(self.failures_in(begin_s, end_s)))
 
     def active(self, first: int, stop: int) -> list[int]:
         """Return those of these seconds that have a success or a failure."""

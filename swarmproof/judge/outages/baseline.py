@@ -5,7 +5,17 @@ from typing import Final, NamedTuple
 
 #: By chance, a G statistic exceeds the first once in 100,000 times, and the second once in 100.
 MIN_G: Final = 20.0
-_DOUBTFUL_G: Final = 6.6
+_LUCKY_G: Final = 6.6
+#: What is less likely than the first is no luck, and what is less likely than the second convicts.
+LUCK: Final = 0.01
+BY_CHANCE: Final = 1e-4
+#: A recovery is told from a server that keeps only this share of its successes.
+_KEPT: Final = 0.8
+#: So many successes in a row are no luck for such a server, and so many none for one that fails every second request.
+ENOUGH: Final = math.ceil(math.log(LUCK, _KEPT))
+IN_A_ROW: Final = math.ceil(math.log(LUCK, 0.5))
+#: With less `support`, such a server is half again as likely as one that has recovered.
+_DOUBTFUL: Final = math.log(1.5, _KEPT)
 #: A smaller rise in the share of failures is for the `fail_ratio` threshold.
 MIN_SHARE: Final = 0.02
 
@@ -21,30 +31,74 @@ class Counts(NamedTuple):
         """The share of failures, from 0 to 1."""
         return self.failed / (self.ok + self.failed) if self.failed else 0.0
 
+    def plus(self, other: "Counts") -> "Counts":
+        """Return the counts of both together."""
+        return Counts(self.ok + other.ok, self.failed + other.failed)
+
+    def minus(self, part: "Counts") -> "Counts":
+        """Return the rest. Counts of a period are estimates, so a part may exceed the whole."""
+        return Counts(max(self.ok - part.ok, 0), max(self.failed - part.failed, 0))
+
 
 def shows_recovery(baseline: Counts, closing: Counts) -> bool:
     """Whether the requests of a closing window show a recovery.
 
-    It takes a success. Failures beyond twice the usual share must be possible by chance, and rule out a server that
-    has lost half of its successes.
+    It takes a success. If failures have doubled, or risen by more than chance explains, it also takes `support`.
     """
-    excess_g = g_statistic(baseline, closing) if closing.share > tolerated_share(baseline) else 0.0
+    if closing.share <= baseline.share + MIN_SHARE or (closing.failed == 1 and closing.ok >= ENOUGH):
+        return closing.ok > 0
+    if chance_of(baseline, closing) < LUCK:
+        return closing.share <= tolerated_share(baseline) and support(baseline, closing) > 0
     half_lost = (1 + baseline.share) / 2
-    if not closing.ok or closing.share >= half_lost or excess_g > _DOUBTFUL_G:
-        return False
-    return closing.share <= 2 * baseline.share + MIN_SHARE or _deviance(closing, half_lost) > _DOUBTFUL_G
+    is_better_than_half = closing.share < half_lost and _deviance(closing, half_lost) > _LUCKY_G
+    return closing.share < _raised(baseline.share) or (is_better_than_half and support(baseline, closing) > _DOUBTFUL)
+
+
+def support(baseline: Counts, closing: Counts) -> float:
+    """Weigh the evidence that a server is as good as before against that it has lost a fifth of its successes.
+
+    It is the logarithm of their likelihood ratio, scaled to count the successes if nothing ever failed.
+    """
+    both = baseline.plus(closing)
+    if not both.ok:
+        return 0.0
+    # The likeliest share of successes before such a loss solves a quadratic equation.
+    square, linear = _KEPT * sum(both), both.ok * (1 + _KEPT) + baseline.failed + _KEPT * closing.failed
+    before = (linear - math.sqrt(max(linear**2 - 4 * square * both.ok, 0))) / (2 * square)
+    misfit = _deviance(baseline, 1 - before) + _deviance(closing, 1 - _KEPT * before)
+    return round((misfit - g_statistic(baseline, closing)) / (-2 * math.log(_KEPT)), 3)
+
+
+def chance_of(baseline: Counts, later: Counts) -> float:
+    """Return how likely so many failures are for an unchanged server (Fisher's exact test); 1 if they are no more."""
+    if later.share <= baseline.share:
+        return 1.0
+    term = total = math.exp(_log_orders(baseline) + _log_orders(later) - _log_orders(baseline.plus(later)))
+    for moved in range(min(baseline.failed, later.ok)):
+        term *= (baseline.failed - moved) * (later.ok - moved) / (later.failed + moved + 1) / (baseline.ok + moved + 1)
+        total += term
+        if term <= total * BY_CHANCE:
+            break
+    return total
 
 
 def tolerated_share(usual: Counts) -> float:
     """Return the share of failures that is no outage after a fault."""
-    expected = (usual.failed + 1) / (sum(usual) + 2)  # few requests say little about how rare failures are
-    return min(2 * expected + MIN_SHARE, (1 + expected) / 2)
+    return _raised((usual.failed + 1) / (sum(usual) + 2))  # few requests say little about how rare failures are
 
 
 def g_statistic(first: Counts, second: Counts) -> float:
     """Measure the evidence that two counts come from services with different shares of failures."""
-    share = Counts(first.ok + second.ok, first.failed + second.failed).share
+    share = first.plus(second).share
     return _deviance(first, share) + _deviance(second, share)
+
+
+def _raised(share: float) -> float:
+    return min(2 * share + MIN_SHARE, (1 + share) / 2)
+
+
+def _log_orders(counts: Counts) -> float:
+    return math.lgamma(sum(counts) + 1) - math.lgamma(counts.ok + 1) - math.lgamma(counts.failed + 1)
 
 
 def _deviance(counts: Counts, share: float) -> float:

@@ -1,77 +1,168 @@
-"""A recovery must be shown: failures after the last deadline leave it in doubt, even if they are too few for an outage.
+"""A recovery must be shown: the closing window, after the last deadline, is compared with the baseline.
 
 Without a fault, the first seconds are the baseline, and a first failure after them takes the place of the heal.
 """
 
 import math
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
+from itertools import pairwise
 from typing import Final
 
-from swarmproof.judge.outages.availability import HANGS_S, Availability, count_of
-from swarmproof.judge.outages.baseline import Counts, shows_recovery
-from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
-from swarmproof.judge.outages.detection import Impact
-from swarmproof.judge.outages.periods import FAILED, LUCK, MIN_FAILURES, TOO_RARE, Incident, successes_needed
+from swarmproof.judge.outages.availability import HANGS_S, Availability, Sign, count_of
+from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, LUCK, Counts, chance_of, shows_recovery
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, only_slows
+from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
 
-#: So many successes in a row are no luck for a server that fails every second request.
-_IN_A_ROW: Final = math.ceil(math.log(LUCK, 0.5))
+_BASELINE_WITHOUT_FAULT_S: Final = 10
+#: An outage after so long a time without one is no relapse.
+_STABLE_S: Final = 30
 
 
-def unproven_recoveries(requests: Requests, faults: Sequence[Impact], known: Sequence[Incident]) -> Iterator[Incident]:
-    """Yield the names whose failures neither the baseline nor a `known` outage explains, or else all together."""
-    latency, end_s = requests.latency, requests.end_s
-    usual_until = faults[0].first if faults else int(latency.span().begin_s + RECOVERY_BOUND_S)
-    names = requests.working(usual_until)
-    over_s = 0.0  # from when the requests could work again
-    if faults:
-        over_s = faults[-1].healed_s if faults[-1].healed_s < end_s else faults[-1].injected_s + HANGS_S
-    failed = (latency.without_response[name] + sum(latency.outcomes(name, int(over_s) or None)[1:3]) for name in names)
-    if not any(failed):
-        return
-    timeline = partial(requests.timeline, usual_until=usual_until)
-    whole = timeline(names)
-    if not whole.failures or not whole.usual.ok or (whole.usual.failed and not faults):
-        return
-    deadline_s = faults[-1].deadline_s if faults else max(whole.failures[0].first_s, usual_until) + requests.bound_s
-    outages = [outage for outage in known if not outage.is_suspicion and not outage.is_doubtful]
-    down = {outage.name for outage in outages if not outage.has_ended}
-    for outage in outages if faults else ():
-        # Several names together convict none of them, but they may show that the recovery came too late.
-        if outage.name in {ALL_NAMES, RARE_NAMES} - down and outage.series_s <= deadline_s < outage.last_s:
-            yield replace(outage, symptom=FAILED, has_ended=False, doubt="had an outage that passed the deadline")
-    examine = partial(_unexplained, outages=outages, is_planned=bool(faults), is_flaky=whole.usual.failed > 0)
-    for name, members in requests.subjects.items() if whole.failures_in(deadline_s, end_s) else ():
-        if name not in down and members[0] in names and (found := examine(name, timeline(members), deadline_s)):
-            yield found
-            if found.symptom != TOO_RARE:
-                down.add(name)
-    if faults and not whole.usual.failed:
-        # A load that ends early has few requests after the deadline, so the window reaches back for more.
-        resumed_s = whole.successes.after(over_s) + whole.in_flight_s
-        deadline_s = min(deadline_s, max(resumed_s, whole.successes.before(end_s, _IN_A_ROW)))
-    if not down and (found := examine(ALL_NAMES if len(names) > 1 else names[0], whole, deadline_s)):
-        yield found
+class Closing:
+    """The end of one load. `known` are the incidents that its requests show by themselves."""
+
+    def __init__(self, requests: Requests, faults: Sequence[Impact], known: Sequence[Incident]) -> None:
+        self._requests, self._faults = requests, faults
+        self._outages = [outage for outage in known if not outage.is_suspicion and not outage.is_doubtful]
+        usual_until = faults[0].first if faults else int(requests.latency.span().begin_s + _BASELINE_WITHOUT_FAULT_S)
+        self._names = requests.working(usual_until)
+        self._timeline = partial(requests.timeline, usual_until=usual_until)
+        #: From when the requests could work again.
+        self._over_s = 0.0
+        if faults:
+            last = faults[-1]
+            self._over_s = last.healed_s if last.healed_s < requests.end_s else last.injected_s + HANGS_S
+
+    @cached_property
+    def whole(self) -> Availability:
+        """The timeline of all names together."""
+        return self._timeline(self._names)
+
+    def timelines(self) -> Iterator[tuple[str, Availability]]:
+        """Yield each name with its timeline."""
+        names = set(self._names)
+        for name, members in self._requests.subjects.items():
+            if not names.isdisjoint(members):
+                yield name, self._timeline(members)
+
+    @cached_property
+    def shortage(self) -> str:
+        """A clause if the successes since the last fault are so few that they may be luck; otherwise ""."""
+        requests, last = self._requests, self._faults[-1] if self._faults else None
+        if not last or last.healed_s >= requests.end_s or only_slows(last.fault):
+            return ""
+        latency = requests.latency
+        if latency.outcomes(None, last.first + 2)[0] >= IN_A_ROW or latency.evidence.streams.flowing_seconds():
+            return ""
+        count = round(self.whole.successes.between(last.begin_s + IN_FLIGHT_S, math.inf))
+        text = f"too few requests succeeded after the last fault to show a recovery ({count} of {IN_A_ROW} needed)"
+        return text if 0 < count < IN_A_ROW else ""
+
+    @cached_property
+    def relapses(self) -> dict[str, list[Incident]]:
+        """By name, the outages that came and went since the last heal, if it is too early to say that they stopped."""
+        if not self._faults or any(outage.last_s < self._faults[0].first for outage in self._outages):
+            return {}
+        by_name: dict[str, list[Incident]] = defaultdict(list)
+        for outage in self._outages:
+            if outage.begin_s > self._faults[-1].healed_s and outage.symptom in (FAILED, HUNG):
+                by_name[outage.name].append(outage)
+        found = {}
+        for name, outages in by_name.items():
+            pauses_s = (later.first_s - earlier.last_s for earlier, later in pairwise(outages))
+            worked_s = max([outages[0].first_s - self._over_s, *pauses_s])
+            is_recent = self._requests.end_s - outages[-1].last_s < 2 * worked_s
+            if is_recent and worked_s < _STABLE_S and not self._requests.expects_outages(name):
+                found[name] = outages
+        return found
+
+    def unrecovered(self) -> Iterator[Incident]:
+        """Yield the names whose failures neither the baseline nor a known outage explains, or else all together."""
+        yield from self._flapping()
+        latency, end_s, faults = self._requests.latency, self._requests.end_s, self._faults
+        since = int(self._over_s) or None
+        if not any(latency.without_response[name] or any(latency.outcomes(name, since)[1:3]) for name in self._names):
+            return
+        whole = self.whole
+        if not whole.failures or not whole.usual.ok or (whole.usual.failed and not faults):
+            return
+        first_s = max(whole.failures[0].first_s, whole.usual_until)
+        deadline_s = faults[-1].deadline_s if faults else first_s + self._requests.bound_s
+        down = {outage.name for outage in self._outages if not outage.has_ended}
+        for outage in self._outages if faults else ():
+            # Several names together convict none of them, but they may show that the recovery came too late.
+            if outage.name in {ALL_NAMES, RARE_NAMES} - down and outage.series_s <= deadline_s < outage.last_s:
+                yield replace(outage, symptom=FAILED, has_ended=False, doubt="had an outage that passed the deadline")
+        for incident in self._of_names(deadline_s, down) if whole.failures_in(self._over_s, end_s) else ():
+            yield incident
+            if incident.symptom != TOO_RARE:
+                down.add(incident.name)
+        if faults and not whole.usual.failed:
+            # A load that ends early has few requests after the deadline, so the window reaches back for more.
+            resumed_s = whole.successes.after(self._over_s) + whole.in_flight_s
+            deadline_s = min(deadline_s, max(resumed_s, whole.successes.before(end_s, IN_A_ROW)))
+        failures, counts = self._window(whole, deadline_s)
+        if not down and self._is_failing(whole, deadline_s, failures, counts):
+            yield _doubt(ALL_NAMES if len(self._names) > 1 else self._names[0], failures, counts, end_s)
+
+    def _flapping(self) -> Iterator[Incident]:
+        for name, outages in self.relapses.items():
+            first, last = outages[0], outages[-1]
+            failed = sum(outage.symptom == FAILED for outage in outages)
+            if last.last_s > self._faults[-1].deadline_s and (failed > 1 or len(outages) >= MIN_FAILURES):
+                bounds = first.begin_s, self._requests.end_s, first.first_s, last.last_s
+                doubt = f"had {len(outages)} more outages after the heal"
+                yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, is_worse=failed >= MIN_FAILURES)
+
+    def _of_names(self, since_s: float, down: set[str]) -> list[Incident]:
+        usual, (_, total) = self.whole.usual, self._window(self.whole, since_s)
+        found = []
+        for name, line in self.timelines() if total.failed else ():
+            failures, counts = self._window(line, since_s)
+            if name in down or not self._is_failing(line, since_s, failures, counts):
+                continue
+            incident, chance = _doubt(name, failures, counts, line.end_s), chance_of(line.usual, counts)
+            # Where other requests fail now and then, some of many rare names will look bad.
+            others = usual.plus(total.minus(counts)) if shows_recovery(usual, total) else usual
+            if others.failed and min(chance, chance_of(others, counts)) > LUCK / len(self._requests.subjects):
+                incident = replace(incident, symptom=TOO_RARE)
+            elif self._faults and line.usual.ok and incident.last_s - incident.first_s >= RELAPSE_S:
+                # The longer baseline of all names counts only if other names have become worse too.
+                chance = min(chance, max(chance_of(usual, total), LUCK * chance_of(usual, total.minus(counts))))
+                incident = replace(incident, is_worse=chance < BY_CHANCE / len(self._requests.subjects))
+            found.append(incident)
+        return found
+
+    def _window(self, line: Availability, since_s: float) -> tuple[list[Sign], Counts]:
+        """Return the failures since then that are no part of a known outage, and count them with the successes."""
+        periods = ((max(since_s, outage.begin_s), outage.end_s) for outage in self._outages)
+        explained = {burst for period in periods for burst in line.failures_in(*period)}
+        failures = line.failures_in(since_s, line.end_s)
+        # Later ones were cut off, or of `on_stop`.
+        failures = [burst for burst in failures if burst.ended_s < line.end_s]
+        if self._faults:
+            sent = line.failures_in(min(since_s, self._over_s), line.end_s - self._requests.bound_s)
+            failures = sorted([*failures, *(burst for burst in sent if burst.ended_s >= line.end_s - IN_FLIGHT_S)])
+        failures = [burst for burst in dict.fromkeys(failures) if burst not in explained]
+        return failures, Counts(round(line.successes.between(since_s, math.inf)), count_of(failures))
+
+    def _is_failing(self, line: Availability, since_s: float, failures: list[Sign], counts: Counts) -> bool:
+        if not failures or shows_recovery(line.usual, counts) or have_stopped(line, failures, IN_A_ROW, LUCK):
+            return False
+        return bool(self._faults) or (counts.share >= MIN_UNPLANNED_SHARE and bool(line.failures_in(0, since_s)))
 
 
-def _unexplained(
-    name: str, line: Availability, since_s: float, *, outages: Sequence[Incident], is_planned: bool, is_flaky: bool
-) -> Incident | None:
-    """Judge the requests since then, without the failures of `outages`. `is_flaky`: any name failed in the baseline."""
-    explained = {burst for outage in outages for burst in line.failures_in(max(since_s, outage.begin_s), outage.end_s)}
-    failures = [burst for burst in line.failures_in(since_s, line.end_s) if burst not in explained]
-    failures = [burst for burst in failures if burst.ended_s < line.end_s]  # the others were cut off, or of `on_stop`
-    closing = Counts(round(line.successes.between(since_s, math.inf)), count_of(failures))
-    if not failures or shows_recovery(line.usual, closing):
-        return None
-    if line.successes.between(failures[-1].last_s, math.inf) >= max(_IN_A_ROW, successes_needed(line, failures, LUCK)):
-        return None
-    if not is_planned and (closing.share < MIN_UNPLANNED_SHARE or not line.failures_in(0, since_s)):
-        return None
-    symptom = TOO_RARE if is_flaky and closing.failed < MIN_FAILURES else FAILED
-    bounds = failures[0].first_s, line.end_s, failures[0].first_s, failures[-1].last_s
-    doubt = f"failed in {closing.failed} of its last {sum(closing)} requests"
-    return Incident(name, symptom, *bounds, has_ended=False, doubt=doubt)
+def have_stopped(line: Availability, failures: Sequence[Sign], least: int, luck: float) -> bool:
+    """Whether at least so many successes follow these failures, and are less likely than `luck` if they go on."""
+    return line.successes.between(failures[-1].last_s, math.inf) >= max(least, successes_needed(line, failures, luck))
+
+
+def _doubt(name: str, failures: Sequence[Sign], counts: Counts, end_s: float) -> Incident:
+    bounds = failures[0].first_s, end_s, failures[0].first_s, failures[-1].last_s
+    doubt = f"failed in {counts.failed} of its last {sum(counts)} requests"
+    return Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt)

@@ -6,14 +6,16 @@ examined, whatever the target was: only the users' requests show what depends on
 
 import math
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from operator import attrgetter
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
-from swarmproof.judge.outages.closing import unproven_recoveries
+from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK, chance_of
+from swarmproof.judge.outages.closing import Closing
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
@@ -27,9 +29,19 @@ from swarmproof.judge.outages.detection import (
 )
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.incidents import find_incidents, is_witness
-from swarmproof.judge.outages.periods import FAILED, HUNG, LATE_S, TOO_RARE, Incident, narrowed, outages_around
+from swarmproof.judge.outages.periods import (
+    FAILED,
+    HUNG,
+    LATE_S,
+    MIN_FAILURES,
+    TOO_RARE,
+    Incident,
+    narrowed,
+    outages_around,
+)
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
+from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
@@ -46,8 +58,9 @@ class Outages:
         #: The impact of each fault that took effect, in the order of time.
         self.impacts = windows_of(faults, requests)
         found = find_incidents(requests, [impact.begin_s for impact in self.impacts])
+        self.closing = Closing(requests, self.impacts, found)
         #: What the requests show by themselves, whatever caused it.
-        self.incidents = [*found, *unproven_recoveries(requests, self.impacts, found)]
+        self.incidents = [*found, *self.closing.unrecovered()]
         if self.impacts:
             add_outages(self.impacts, requests, self.incidents, exact)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
@@ -55,7 +68,7 @@ class Outages:
         self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
 
     def _beside_faults(self) -> Iterator[Incident]:
-        impacts, warm_s = self.impacts, (self.requests.load.warm_up_end_ns or 0) / NS_PER_S
+        impacts, warm_s = self.impacts, self.requests.warm_s
         begins_s, stops = [impact.begin_s for impact in impacts], [impact.stop for impact in impacts]
         for found in self.incidents:
             near = impacts[bisect_right(stops, found.first_s - 1) : bisect_right(begins_s, found.first_s + HANGS_S)]
@@ -85,6 +98,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
     for impact in impacts:
         first, stop = (bisect_left(incidents, at_s, key=_FIRST_S) for at_s in (impact.first, impact.next_s))
         during = [incident for incident in incidents[first:stop] if _begins_in(incident, impact)]
+        _weigh_late_failures(impact, whole, lambda name: timeline(requests.subjects.get(name, [name])))
         blackout = _blackout(impact, whole)
         # Nobody has to ask for a push, so the time without one is the server's.
         asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
@@ -125,6 +139,40 @@ def _begins_in(incident: Incident, impact: Impact) -> bool:
         return incident.is_doubtful and incident.symptom == FAILED  # those of the closing window
     is_in_time = incident.has_ended and incident.last_s < impact.deadline_s
     return incident.is_doubtful and not is_in_time if only_slows(impact.fault) else incident.is_doubtful or is_in_time
+
+
+def _weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[[str], Availability]) -> None:
+    """Convict no name of failures after the deadline that may be its ordinary ones, which a short baseline hides."""
+    missed = {name: outage for name, outage in impact.outages.items() if outage.state is State.FAILS}
+    deadline_s, next_s = impact.deadline_s, impact.next_s
+    for name, outage in missed.items():
+        parts = [part for part in outage.incidents if part.last_s >= deadline_s]
+        if whole.blur_s or any(part.symptom != FAILED for part in parts):
+            continue
+        line, until_s = timeline(name), outage.last_s + GAP_S
+        since_s = max(deadline_s, min((part.first_s for part in parts), default=0.0))
+        late, together = line.between(since_s, until_s), whole.between(since_s, until_s)
+        if not late.failed or any(wait.ending == Ending.ABANDONED for wait in line.waits_in(0, until_s - RELAPSE_S)):
+            continue
+        usual = line.usual.plus(line.between(deadline_s, next_s).minus(late))
+        all_over_s = max(other.last_s for other in missed.values()) + GAP_S
+        others = whole.usual.plus(whole.between(all_over_s, next_s))
+        if len(missed) == 1:
+            others = whole.usual.plus(whole.between(deadline_s, next_s).minus(late))
+        chance = min(chance_of(usual, late), chance_of(others, together))
+        if not usual.failed:
+            chance = min(chance, chance_of(others, late))
+        is_flaky = usual.failed or others.failed
+        is_plain = together.failed >= MIN_FAILURES or not outage.has_ended
+        if chance < BY_CHANCE or (not is_flaky and (is_plain or chance < LUCK / 10)):
+            continue
+        if is_flaky and chance > LUCK and outage.has_ended:
+            last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
+            early = (part for part in outage.incidents if part.first_s < deadline_s)
+            outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
+            outage.state = State.WORKS
+        else:
+            outage.state, outage.reason = State.OPEN, f"failed in {late.failed} of its requests after the deadline"
 
 
 def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
@@ -176,9 +224,12 @@ def _add_doubt(incident: Incident, impact: Impact, last: Impact) -> None:
     ):
         if incident.symptom == FAILED:
             last.outages.setdefault(incident.name, Outage(State.OPEN, 0, [], has_resumed=True))
-        if (outage := last.outages.get(incident.name)) and outage.state is not State.FAILS:
-            outage.state, outage.has_ended, outage.reason = State.OPEN, False, incident.doubt
-            outage.has_ceased = incident.symptom != FAILED
+        outage = last.outages.get(incident.name)
+        if outage and (outage.state is not State.FAILS or incident.symptom == FAILED):
+            outage.has_ended, outage.reason, outage.has_ceased = False, incident.doubt, incident.symptom != FAILED
+            outage.state = State.FAILS if incident.is_worse or outage.state is State.FAILS else State.OPEN
+            if incident.is_worse:
+                outage.set_incidents([*outage.incidents, incident], last.begin_s)
 
 
 def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients: Clients) -> None:

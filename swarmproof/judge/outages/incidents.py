@@ -14,12 +14,12 @@ from typing import Final
 
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, count_of
+from swarmproof.judge.outages.baseline import LUCK
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, RELAPSE_S
 from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
     LATE_S,
-    LUCK,
     MIN_FAILURES,
     Incident,
     narrowed,

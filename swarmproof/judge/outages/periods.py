@@ -8,6 +8,7 @@ from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
+from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK
 from swarmproof.records.measurements.bursts import Ending
 
 #: Begin and end, in seconds of the monotonic clock.
@@ -22,11 +23,8 @@ IDLE: Final = "idle"
 #: A name failed after the deadline, as others had before the faults, and has too few requests to judge.
 TOO_RARE: Final = "too rare"
 
-#: Successes after intermittent failures show a recovery when they are less likely than this to be luck.
-LUCK: Final = 0.01
-#: Failures that no fault announced must be at least so many, and less likely than this to be an accident.
+#: Failures that no fault announced must be at least so many.
 MIN_FAILURES: Final = 3
-BY_CHANCE: Final = 1e-4
 #: A response that comes later than this after the load, as under --stop-timeout, is no recovery.
 LATE_S: Final = 2.0
 #: A hang includes the requests that its end released, if they were sent up to this long before it.
@@ -56,10 +54,12 @@ class Incident:
     is_suspicion: bool = False
     #: Whether it began before the name had worked for a second.
     is_cold_start: bool = False
-    #: What was seen, as a clause, if it may be no outage. Such an incident convicts nobody and passes no limit.
+    #: What was seen, as a clause, if it may be no outage. Such an incident passes no limit.
     doubt: str = ""
     #: Whether the users were seen to try. False for a silence that may be the script's.
     was_tried: bool = True
+    #: With a `doubt` about the closing window: whether that is certainly worse than the baseline, which convicts.
+    is_worse: bool = False
 
     @property
     def is_doubtful(self) -> bool:

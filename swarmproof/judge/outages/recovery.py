@@ -4,10 +4,11 @@
 ['first error or silence within 0.78 s']
 """
 
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, Self
 
 from swarmproof.records.run.run_info import Spread
+from swarmproof.records.storage.json_record import JsonRecord
 
 #: Columns of outages.csv with their words, in the order in which they are shown.
 WORDS: Final = {
@@ -32,6 +33,21 @@ PRECISE_S: Final = 0.2
 
 _TOLD: Final = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "back_to_baseline_s")
 _TOLD_WITH_THE_FAULT: Final = frozenset({"new_leader_s", "first_ack_s", "recovery_s"})
+
+
+class RecoveryTime(JsonRecord):
+    """The part `recovery` of the liveness check's evidence: the slowest recovery, counted from its fault."""
+
+    #: By when every request worked again; 0 without an outage, and None if that was not seen.
+    after_s: float | None = None
+    at_least_s: float | None = None
+    #: The names with too few requests to judge.
+    too_rare: Sequence[str] = ()
+
+    @classmethod
+    def of(cls, evidence: Mapping[str, Any]) -> Self:
+        """Read it from the evidence. It is empty for the verdicts of releases up to 0.2.0."""
+        return cls.from_json(evidence.get("recovery", {}))
 
 
 def length_text(at_least_s: float | None, at_most_s: float) -> str:

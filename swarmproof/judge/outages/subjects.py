@@ -1,9 +1,12 @@
 """Which request names of a run are examined for outages, alone and together."""
 
+import contextlib
 from collections import Counter, defaultdict
 from functools import partial
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.observations.rules import NO_RECOVERY, OUTAGE, RULES, parse_tolerance
 from swarmproof.judge.outages.availability import Availability, Pause
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
@@ -37,7 +40,8 @@ class Requests:
         self.end_s = latency.span().end_s if end_s is None else end_s
         #: For outages without a fault. Each `Impact` has its own.
         self.bound_s = recovery_deadline(info).within_s
-        self.timeline = partial(Availability, latency, end_s=self.end_s, pause=pause)
+        self.warm_s = (self.load.warm_up_end_ns or 0) / NS_PER_S
+        self.timeline = partial(Availability, latency, end_s=self.end_s, warm_s=self.warm_s, pause=pause)
         evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]
         last = {name: max(latency.seconds(name), default=0) for name in rows}
         calls = {name: at_s for name, at_s in last.items() if not evidence.is_connection_attempt(name)}
@@ -52,6 +56,22 @@ class Requests:
         """Return the names with responses, without those that only failed and did so before this second too."""
         latency, names = self.latency, self._answered or self.names
         return [name for name in names if latency.outcomes(name)[OK] or not any(latency.outcomes(name, None, until))]
+
+    def expects_outages(self, name: str) -> bool:
+        """Whether the user tolerates outages of this name that end."""
+        return self._tolerates(OUTAGE, name)
+
+    def expects_no_recovery(self, name: str) -> bool:
+        """Whether the user tolerates that this name does not come back."""
+        return self._tolerates(NO_RECOVERY, name)
+
+    def _tolerates(self, kind: str, name: str) -> bool:
+        for text in self.info.tolerate:
+            with contextlib.suppress(ValueError):  # that of a later release
+                tolerance = parse_tolerance(text)
+                if tolerance.name in RULES[kind].tolerances and tolerance.subject in (None, name):
+                    return True
+        return False
 
     def pools(self) -> dict[str, list[str]]:
         """Return the names to examine together: the rare ones, which busy names would drown out, and all."""

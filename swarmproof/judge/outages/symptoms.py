@@ -11,8 +11,8 @@ from typing import Final
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.outages.availability import HANGS_S, STALLED_S, Availability, Sign, count_of
-from swarmproof.judge.outages.baseline import MIN_G, Counts, g_statistic, tolerated_share
-from swarmproof.judge.outages.periods import BY_CHANCE, LUCK, MIN_FAILURES, Period, failures_within
+from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK, MIN_G, Counts, g_statistic, tolerated_share
+from swarmproof.judge.outages.periods import MIN_FAILURES, Period, failures_within
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.histogram import Histogram, merge
@@ -77,7 +77,7 @@ def _failing_suspiciously(line: Availability, seconds: Sequence[int], edge: int)
         if (stop := _end_of_excess(line, seconds, place, limit)) > place:
             stretch = seconds[place] - edge, seconds[stop - 1] + 1 + edge
             found = line.counts(*stretch)
-            rest = Counts(total.ok - found.ok, total.failed - found.failed)
+            rest = total.minus(found)
             if found.failed >= MIN_FAILURES and (not rest.failed or g_statistic(rest, found) > MIN_G):
                 yield stretch
         place = max(stop, place + 1)
@@ -97,8 +97,7 @@ def _failing(
             continue
         # After a fault, the suspect seconds of a name that never failed must not become the standard.
         if stop == place or line.usual.failed or not is_expected:
-            ok, failed = line.at(seconds[place])
-            calm = Counts(calm.ok + ok, calm.failed + failed)
+            calm = calm.plus(line.at(seconds[place]))
         place += 1
 
 
@@ -122,7 +121,7 @@ def _is_unusual(line: Availability, seconds: Sequence[int], calm: Counts, *, is_
     found = line.counts(seconds[0], seconds[-1] + 1)
     if found.failed < MIN_FAILURES or found.share <= calm.share:
         return False
-    both = Counts(found.ok + calm.ok, found.failed + calm.failed)
+    both = found.plus(calm)
     if g_statistic(calm, found) > MIN_G:
         return True
     # Less is enough if the name never succeeded again.

@@ -50,7 +50,8 @@ def replay(world: World, name: str, outcomes: str) -> World:
 @pytest.mark.parametrize(
     ("outcomes", "verdict"),
     [
-        ("+ + + x +", "valid"),
+        ("+ + + x +", "unknown"),
+        ("+ + + x +++++++", "valid"),
         ("+ + + x + x + x +", "unknown"),
         ("+ + + x + + + + + + x + x + +", "unknown"),
         ("+ + + x + + + + + + x++++++++", "valid"),

@@ -22,9 +22,10 @@ from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.affected import WITH_HISTORY
+from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.periods import TOO_RARE
-from swarmproof.judge.outages.recovery import length_text
+from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -51,6 +52,10 @@ def check(case: Case) -> Check:
         result = Check(NAME, VALID, "", examined=examined)
     else:
         return Check(NAME, NOT_APPLICABLE, "no fault took effect, and no outage was found")
+    after_s, _, at_least_s = outages_module.recovery_of(case)
+    after_s = None if result.verdict == UNKNOWN else after_s
+    recovery = RecoveryTime(after_s=after_s, at_least_s=at_least_s, too_rare=_too_rare(case))
+    result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
     if not unplanned:
         return result
     summary = outages_module.summary(unplanned)
@@ -85,6 +90,8 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         names = sorted({found.subject for found in unrecovered})
         verdict, reason = VALID, f"{name_some(names)} did not recover, which is tolerated"
     elif working:
+        if shortage := case.outages.closing.shortage:
+            observations.append(Observation(UNPROVEN_RECOVERY, "", shortage))
         when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
         verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
     else:
@@ -123,15 +130,26 @@ def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], 
     healed_s = case.impacts[-1].healed_s
     if untimed:
         yield f"recovery of {name_some(untimed)}: no success after the fault has a response time"
-    rare = [name for name, outage in outages.items() if outage.state is State.UNTRIED]
-    rare += [incident.name for incident in case.outages.incidents if incident.symptom == TOO_RARE]
-    new = (name for name in case.outages.requests.working(case.impacts[0].first) if name not in outages)
-    if rare := sorted({*rare, *(name for name in new if not latency.outcomes(name)[OK])}):
+    if rare := _too_rare(case):
         yield f"recovery of {name_some(rare)}: too rare after the fault, or not requested again"
     if outages and healed_s >= latency.span().end_s:
         yield "requests after the last heal: the load ended first"
     elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < healed_s:
         yield "ledger writes after the last heal: none was acknowledged"
+
+
+def _too_rare(case: Case) -> list[str]:
+    """Return the names that showed neither a recovery nor the lack of one."""
+    if not case.impacts:
+        return []
+    requests, last = case.outages.requests, case.impacts[-1]
+    rare = {incident.name for incident in case.outages.incidents if incident.symptom == TOO_RARE}
+    rare |= {name for name, outage in last.outages.items() if outage.state is State.UNTRIED}
+    for name in requests.working(case.impacts[0].first):
+        is_flowing = bool(requests.latency.evidence.streams.flowing_seconds(name))
+        if requests.latency.outcomes(name, last.first)[OK] < IN_A_ROW and not is_flowing:
+            rare.add(name)
+    return sorted(rare - {name for name, outage in last.outages.items() if outage.state in (State.FAILS, State.OPEN)})
 
 
 def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:

@@ -191,6 +191,8 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
     """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield period_s, describe_unconfirmed(period_s)
+    if shortage := case.outages.closing.shortage:
+        yield math.inf, shortage
     for incident in case.outages.beside_faults:
         name, is_expected = incident.name, incident.name in settled
         if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):

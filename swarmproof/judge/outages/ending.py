@@ -1,0 +1,140 @@
+"""When a load with faults may end: after the deadline, once the judge has an answer that is unlikely to change.
+
+It asks the same `Outages` as the liveness check, and wants more evidence for a pass than that does. The margin allows
+for asking every second, and for the requests that end while the users stop.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from enum import Enum
+from typing import Final, NamedTuple
+
+from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.outages.availability import Availability
+from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, support
+from swarmproof.judge.outages.closing import Closing, have_stopped
+from swarmproof.judge.outages.detection import Impact, State
+from swarmproof.judge.outages.impact import Outages, windows_of
+from swarmproof.judge.outages.periods import FAILED, HUNG
+from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.run.faults import FaultRecord
+
+#: The load goes on for at least, and at most, so long after the deadline.
+MIN_CLOSING_S: Final = 5.0
+MAX_CLOSING_S: Final = 120.0
+#: For so long after the deadline, a late recovery is told from none.
+LATE_WATCH_S: Final = 30.0
+#: For so long after the deadline, the load waits for a name that is only rare.
+RARE_WATCH_S: Final = 60.0
+#: All names together need the `support` of so many successes: once in 800 times, a loss of a fifth would allow that.
+WANTED: Final = 30
+#: A name is no longer in use if it is less likely than this that all its requests came so early.
+_RETIRED: Final = 1e-3
+#: Beyond so many times the requests of the baseline, more requests add little to the comparison.
+_SATURATED: Final = 4
+
+
+class Wait(Enum):
+    """What a load can wait for."""
+
+    DEADLINE = "the recovery deadline"
+    REQUESTS = "more requests"
+    RECOVERY = "the recovery"
+    RELAPSE = "a possible relapse"
+
+
+class Awaited(NamedTuple):
+    """What the evidence still lacks. Without `names`, it concerns all requests."""
+
+    what: Wait
+    names: tuple[str, ...]
+    #: The end of this wait, in seconds of the monotonic clock.
+    until_s: float
+    #: Whether that has passed, so that the load should end without an answer.
+    is_capped: bool = False
+
+    @property
+    def text(self) -> str:
+        """The words after "waiting for"."""
+        return f"{self.what.value} of {name_some(self.names)}" if self.names else self.what.value
+
+
+def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_recovery: bool = True) -> Awaited | None:
+    """Return what a load whose faults are over still waits for; None if the evidence has decided.
+
+    Without `times_late_recovery`, it does not wait to see whether a name that missed the deadline comes back.
+    """
+    if not (impacts := windows_of(faults, requests)):
+        return None
+    now_s, deadline_s = requests.end_s, max(map(_deadline_s, impacts))
+    if now_s < deadline_s:
+        return Awaited(Wait.DEADLINE, (), deadline_s)
+    if now_s < deadline_s + MIN_CLOSING_S:
+        return Awaited(Wait.REQUESTS, (), deadline_s + MAX_CLOSING_S)
+
+    def wait(what: Wait, names: Sequence[str], for_s: float) -> Awaited:
+        return Awaited(what, tuple(sorted(set(names))), deadline_s + for_s, now_s >= deadline_s + for_s)
+
+    found = Outages(requests, faults)
+    last, closing = found.impacts[-1], found.closing
+    if missed := list(_missed(found)):
+        late = wait(Wait.RECOVERY, [name for name, is_back in missed if not is_back], LATE_WATCH_S)
+        return late if late.names and times_late_recovery and not late.is_capped else None
+    # Under a fault that stays, no amount of failures convicts.
+    cap_s = MAX_CLOSING_S if last.healed_s < now_s else LATE_WATCH_S
+    doubts = {name: outage for name, outage in last.outages.items() if outage.state is State.OPEN}
+    unended = [incident.name for incident in found.unplanned if not incident.has_ended and incident.was_tried]
+    if names := [name for name in (*doubts, *unended) if not requests.expects_no_recovery(name)]:
+        # A request that hangs is recorded only when the load ends, so until then it looks like a silence.
+        is_stuck = any(outage.has_ceased or outage.script_cause for outage in doubts.values())
+        return wait(Wait.RECOVERY, names, LATE_WATCH_S if is_stuck else cap_s)
+    if closing.relapses:
+        return wait(Wait.RELAPSE, list(closing.relapses), cap_s)
+    if closing.whole.good and not _has_enough(closing.whole, deadline_s, WANTED):
+        return wait(Wait.REQUESTS, (), cap_s)
+    rare = wait(Wait.REQUESTS, list(_lacking(closing, deadline_s, last.bound_s)), min(RARE_WATCH_S, cap_s))
+    return rare if rare.names and not rare.is_capped else None
+
+
+def _deadline_s(impact: Impact) -> float:
+    """That of a fault which is never healed counts from its effect."""
+    fault = impact.fault
+    return (fault.healed_ns or fault.effect_ns or fault.requested_ns) / NS_PER_S + impact.bound_s
+
+
+def _missed(found: Outages) -> Iterator[tuple[str, bool]]:
+    """Yield the names that make the run invalid, and whether each has been working again for a while."""
+    requests = found.requests
+    for impact in found.impacts:
+        for name, outage in impact.outages.items():
+            if outage.state is State.FAILS and not requests.expects_no_recovery(name):
+                yield name, outage.has_ended and outage.end_s + MIN_CLOSING_S <= requests.end_s
+    for incident in found.unplanned:
+        is_lasting = not incident.has_ended and incident.at_least_s >= requests.bound_s
+        if is_lasting and incident.symptom in (FAILED, HUNG) and not requests.expects_no_recovery(incident.name):
+            yield incident.name, False
+
+
+def _lacking(closing: Closing, deadline_s: float, bound_s: float) -> Iterator[str]:
+    """Yield the names that are still in use, and have too few requests."""
+    for name, line in closing.timelines():
+        is_few = line.successes.between(deadline_s - bound_s, math.inf) < ENOUGH
+        if (is_few or not _has_enough(line, deadline_s, IN_A_ROW)) and not _is_retired(line, closing.whole):
+            yield name
+
+
+def _has_enough(line: Availability, since_s: float, wanted: int) -> bool:
+    counts, failures = line.between(since_s, math.inf), line.failures_in(since_s, math.inf)
+    if not failures or counts.ok < wanted:
+        return counts.ok >= wanted
+    is_saturated = sum(counts) >= _SATURATED * max(sum(line.usual), WANTED)
+    return support(line.usual, counts) >= wanted or is_saturated or have_stopped(line, failures, WANTED, BY_CHANCE)
+
+
+def _is_retired(line: Availability, whole: Availability) -> bool:
+    """Whether the users have gone on to other names, as after a login or a phase."""
+    last_s = max([*line.successes.lasts[-1:], *(burst.last_s for burst in line.failures[-1:])], default=0.0)
+    sent, later = sum(line.between(0, math.inf)), whole.successes.between(last_s + line.in_flight_s, math.inf)
+    others = sum(whole.between(0, math.inf)) - sent
+    return not sent or (others > 0 and max(1 - later / others, 0) ** sent < _RETIRED)
