@@ -12,18 +12,8 @@ EXIT_TERMINATED: Final = 143  # 128 + SIGTERM
 
 #: From the best result to the worst. A proven violation outranks a harness error.
 BY_SEVERITY: Final = (EXIT_VALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_HARNESS, EXIT_INVALID)
-_OF_VERDICTS: Final = {"valid": EXIT_VALID, "invalid": EXIT_INVALID, "unknown": EXIT_UNKNOWN}
 
 
 def worst(*exit_codes: int) -> int:
     """The most severe of the exit codes of several results."""
     return max(exit_codes, key=BY_SEVERITY.index)
-
-
-def exit_code(verdict: str, *, missed_threshold: bool, harness_failed: bool) -> int:
-    """The exit code of a run. A verdict other than "valid" and "invalid" counts as "unknown"."""
-    return worst(
-        _OF_VERDICTS.get(verdict, EXIT_UNKNOWN),
-        EXIT_THRESHOLD if missed_threshold else EXIT_VALID,
-        EXIT_HARNESS if harness_failed else EXIT_VALID,
-    )

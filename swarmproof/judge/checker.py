@@ -11,11 +11,14 @@ from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL, cl
 from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.formats import OWN, Format
-from swarmproof.judge.gaps import unproven
+from swarmproof.judge.gaps import lost_workers
+from swarmproof.judge.kinds import NOTHING_EXAMINED
+from swarmproof.judge.questions import DATA
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
+from swarmproof.judge.weighing import Doubt, weigh
 from swarmproof.records.histories.history import is_write
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
@@ -141,7 +144,7 @@ class Checker:
         asked = replace(asked, lost_workers=history.lost, is_foreign=not is_own, is_stated=bool(history.claims))
         checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=is_own)
         lost = () if self.handles_gaps else history.lost
-        verdict = conclude({self.name: [unproven(check, lost) for check in checks]}, history.claims)
+        verdict = conclude({self.name: [weigh(check, lost_workers(lost)) for check in checks]}, history.claims)
         verdict.operations = count
         return verdict
 
@@ -160,6 +163,10 @@ class Checker:
         if asked.start_ns is None:
             asked = replace(asked, start_ns=min((event.call_ns for event in events), default=0))
         checks = self._well_formed(self.check(events, asked))
+        of_data = installed()[self.name].claims.get(NO_LOST_WRITES, ()) if self.name in installed() else ()
+        checks = [
+            replace(check, question=check.question or DATA) if check.name in of_data else check for check in checks
+        ]
         done = [event for event in events if event.status == OK]
         period = (min(one.call_ns for one in done), max(map(end_ns, done))) if done else None
         examined = examined_of(
@@ -183,7 +190,7 @@ class Checker:
             ):
                 raise TypeError(f'{what} counterexamples that are dicts with a "sentence"')
             if SPECS.plugin(self.name):
-                json.dumps(one.to_json())
+                json.dumps([one.to_json(), Verdict([one]).decision.to_json()])
         return checks
 
 
@@ -219,6 +226,5 @@ def completed(check: Check, examined: Examined, read: Iterable[int | None], *, h
     if check.examined is not None:
         nodes = node_labels(read) or examined.nodes
         examined = replace(examined, operations=check.examined.operations, what=check.examined.what, nodes=nodes)
-    if check.verdict == VALID and not has_writes:
-        check = replace(check, verdict=UNKNOWN, reason="no write was acknowledged, so the reads prove nothing")
-    return replace(check, examined=examined)
+    doubts = [] if has_writes else [Doubt(NOTHING_EXAMINED, "no write was acknowledged, so the reads prove nothing")]
+    return weigh(replace(check, examined=examined), doubts)

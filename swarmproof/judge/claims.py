@@ -4,13 +4,16 @@
 verdict calls a claim kept only if all its checks are valid and examined operations of the users.
 """
 
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, Final, Literal, get_args
 
+from swarmproof.core.advice import Advised, joined
+from swarmproof.judge.kinds import NOTHING_EXAMINED
+from swarmproof.judge.questions import DATA
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID, Check, Claimed, Verdict
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, Check, Claimed, Verdict
+from swarmproof.judge.weighing import Doubt, findings_of, stating, weigh
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import KEYS as KEYS  # noqa: PLC0414
 from swarmproof.records.workloads import installed, is_declared
@@ -67,9 +70,8 @@ def why_uncheckable(claim: str | None, workloads: Collection[str]) -> str:
     if claim is None or claim in possible:
         return ""
     if not possible:
-        return (
-            f"{claim!r} cannot be checked: the users record no history of writes and reads; use a Ledger or StoreUser"
-        )
+        text = f"{claim!r} cannot be checked: the users record no history of writes and reads"
+        return Advised(text, "use a Ledger or StoreUser")
     return f"{claim!r} is not a claim about {' and '.join(workloads)}: it is one of {', '.join(possible)}"
 
 
@@ -83,7 +85,7 @@ def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> 
             continue
         claim = claim_for(workload, stated)
         needed = tuple(one for name in installed()[workload].claims[claim] for one in _names_for(name, answers))
-        checks = [as_claimed(_with_evidence(check), claim, workload) for check in answers]
+        checks = [as_claimed(weigh(check, _lack_of_evidence(check)), claim, workload) for check in answers]
         found = [check for check in checks if check.name in needed and check.verdict != NOT_APPLICABLE]
         answer = Verdict(found).verdict
         if len(found) < len(needed) and answer != INVALID:
@@ -91,10 +93,10 @@ def conclude(by_workload: Mapping[str, Sequence[Check]], stated: str | None) -> 
             unexamined.append(f"no check examined {claim!r} for {workload}")
         if stated not in (None, claim):
             verdict.omissions.append(f"{stated!r} for {workload}: no check of that workload establishes it")
-        verdict.checks += checks
         verdict.claimed.append(Claimed(workload, claim, claim == stated or is_declared(workload), answer, needed))
+        verdict.checks += [_with_default_claim(check, verdict.claimed[-1]) for check in checks]
     if unexamined:
-        verdict.checks.append(Check(NAME, UNKNOWN, "; ".join(unexamined)))
+        verdict.checks.append(Check(NAME, UNKNOWN, joined(unexamined)))
     return verdict
 
 
@@ -103,20 +105,22 @@ def _names_for(name: str, checks: Sequence[Check]) -> list[str]:
     return [name] if name in names else [one for one in names if one.startswith(f"{name} ")] or [name]
 
 
-def _with_evidence(check: Check) -> Check:
-    if check.verdict != VALID or (check.examined is not None and check.examined.operations):
+def _lack_of_evidence(check: Check) -> Iterator[Doubt]:
+    if check.examined is None or not check.examined.operations:
+        yield Doubt(NOTHING_EXAMINED, "no operation of the users was examined")
+
+
+def _with_default_claim(check: Check, claimed: Claimed) -> Check:
+    """A store need not have promised what nobody claimed, except that it keeps its data."""
+    if claimed.stated or check.verdict != INVALID or check.name not in claimed.checks:
         return check
-    return replace(check, verdict=UNKNOWN, reason="no operation of the users was examined")
+    finding = findings_of(check)[0]
+    sentence = f"{finding.sentence} ({claimed.claim!r} is only swarmproof's default claim)"
+    return check if finding.question == DATA else stating(check, sentence=sentence)
 
 
 def as_claimed(check: Check, claim: str, workload: str = KEYS) -> Check:
     """The check as it counts: one that fails beyond what was claimed is only reported. A lost write always counts."""
     table = installed()[workload].claims
     of_another_claim = check.name not in table[claim] and any(check.name in names for names in table.values())
-    if not of_another_claim or check.name == _DURABILITY or check.verdict not in (INVALID, UNKNOWN):
-        return check
-    evidence = {**check.evidence, "undecided": check.verdict == UNKNOWN}
-    if check.counterexample is not None:
-        evidence["example"] = check.counterexample["sentence"]
-    nothing: dict[str, Any] = {"counterexample": None, "explanation": None, "invalid_keys": (), "unknown_keys": ()}
-    return replace(check, verdict=NOT_CLAIMED, evidence=evidence, **nothing)
+    return weigh(check, is_claimed=not of_another_claim or check.name == _DURABILITY)

@@ -78,7 +78,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
         periods = [FaultPeriod(*one) for one in header.get("fault_periods", ())]
         older = dict(header.get("objects_with_older_data", ())) | {KEYS: header.get("keys_with_older_data", ())}
         older = {workload: list(map(str, names)) for workload, names in older.items()}
-    except (KeyError, TypeError, ValueError) as error:
+    except (KeyError, TypeError, ValueError, OverflowError) as error:
         raise HistoryError(f"{path}:1: the checks of the run cannot be read: {error!r}") from error
     operations = read_jsonl(path)
     history = read_history(operations, sessions=claim_in(claims or stated_in(header)) != LINEARIZABLE)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
+from swarmproof.judge import gaps
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
 from swarmproof.judge.checks.availability import faults, liveness, services, targets
@@ -30,11 +31,11 @@ from swarmproof.judge.claims import (
     stated_in,
     why_uncheckable,
 )
-from swarmproof.judge.gaps import softened, with_damaged_history
 from swarmproof.judge.history import read_history
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
+from swarmproof.judge.weighing import Doubt, weigh
 from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation
@@ -151,21 +152,20 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
 
 def checks_of_run(case: Case) -> list[Check]:
     """The checks that cannot be repeated from a history."""
-    return [*map(Accounting(case).apply, invariants.checks(case)), *_answers(_OF_RUN, case)]
+    return [*(_weighed(case, check) for check in invariants.checks(case)), *_run_checks(_OF_RUN, case)]
 
 
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:
     """Run every check. `of_run`: the results of `checks_of_run`, when the records behind them are not at hand."""
-    of_keys = _answers(_OF_KEYS, case)
+    of_keys = _run_checks(_OF_KEYS, case)
     if not needs_final_reads and not case.history.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
     by_workload = {}
     for name in case.workloads:
         found = of_keys
         if name != KEYS:
-            accounted = map(Accounting(case).apply, beside_keys.checks(case, name))
-            found = [with_damaged_history(check, case.damage) for check in accounted]
-        by_workload[name] = [case.read_back.qualify(check, name) for check in found]
+            found = [_weighed(case, *gaps.in_history(check, case.damage)) for check in beside_keys.checks(case, name)]
+        by_workload[name] = [weigh(*case.read_back.gaps_in(check, name)) for check in found]
     verdict = conclude(by_workload, case.stated)
     answered = {check.name for check in verdict.checks}
     if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
@@ -174,7 +174,7 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     if of_run is None:
         of_run = checks_of_run(case)
     elif all(check.name != records.NAME for check in of_run):  # an export's header can be damaged by itself
-        of_run = [*of_run, *_answers([records.check], case)]
+        of_run = [*of_run, *_run_checks([records.check], case)]
     checks += of_run
     if case.protocol is None:  # a history: most questions are not asked at all
         checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.check(case)]
@@ -187,6 +187,10 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     return verdict
 
 
-def _answers(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:
+def _run_checks(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:
     answers = [answer for check in checks if (answer := check(case)) is not None]
-    return [softened(answer, case) for answer in map(Accounting(case).apply, answers)]
+    return [_weighed(case, *gaps.in_records(answer, case)) for answer in answers]
+
+
+def _weighed(case: Case, check: Check, doubts: Iterable[Doubt] = ()) -> Check:
+    return weigh(check, doubts, rulings=Accounting(case).rule_on(check.observations))

@@ -4,7 +4,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, plural
+from swarmproof.core.advice import Advised
+from swarmproof.judge.kinds import SHARED_KEYS, UNREAD_DATA
+from swarmproof.judge.verdict import VALID, Check, plural
+from swarmproof.judge.weighing import ANY_RESULT, Doubt
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import is_declared
 
@@ -73,20 +76,20 @@ class ReadBack:
             *(f"final reads: {problem}" for problem in self.problems),
         ]
 
-    def qualify(self, check: Check, workload: str = "") -> Check:
-        """With the plan's names for nodes. A check that looks for lost writes cannot speak for what was not read."""
+    def gaps_in(self, check: Check, workload: str) -> tuple[Check, list[Doubt]]:
+        """Return the check with the plan's names for nodes, and the doubts about what was not read."""
         if is_declared(workload):
-            return check
-        if workload in self.shared and check.verdict != NOT_APPLICABLE:
-            return Check(check.name, UNKNOWN, "different clusters were given the same keys; use separate keys for each")
+            return check, []
+        if workload in self.shared:
+            text = Advised("different clusters were given the same keys", "use separate keys for each")
+            return Check(check.name, check.verdict, check.reason), [Doubt(SHARED_KEYS, text, ANY_RESULT)]
         if check.examined is not None and self.stores == 1:
             nodes = tuple(self.names.get(node, node) for node in check.examined.nodes)
             check = replace(check, examined=replace(check.examined, nodes=nodes))
         if "lost_writes" not in check.evidence:
-            return check
+            return check, []
         if why := self.why_incomplete:
-            check = replace(check, evidence={**check.evidence, "lost_at_least": True})
-            return replace(check, verdict=UNKNOWN, reason=why) if check.verdict == VALID else check
+            return replace(check, evidence={**check.evidence, "lost_at_least": True}), [Doubt(UNREAD_DATA, why)]
         if self.unread and check.verdict == VALID:
-            return replace(check, reason=f"{check.reason} (not read: {', '.join(self.unread)})")
-        return check
+            check = replace(check, reason=f"{check.reason} (not read: {', '.join(self.unread)})")
+        return check, []

@@ -9,19 +9,20 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, exit_code
+from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.listing import first_clause, name_some
+from swarmproof.judge.answers import Decision, decide, harness_error
+from swarmproof.judge.kinds import INVARIANT as INVARIANT  # noqa: PLC0414
+from swarmproof.judge.questions import HARNESS_ERROR, Finding, Question
+from swarmproof.judge.questions import INVALID as INVALID  # noqa: PLC0414
+from swarmproof.judge.questions import MISSED as MISSED  # noqa: PLC0414
+from swarmproof.judge.questions import NOT_APPLICABLE as NOT_APPLICABLE  # noqa: PLC0414
+from swarmproof.judge.questions import NOT_CLAIMED as NOT_CLAIMED  # noqa: PLC0414
+from swarmproof.judge.questions import UNKNOWN as UNKNOWN  # noqa: PLC0414
+from swarmproof.judge.questions import VALID as VALID  # noqa: PLC0414
+from swarmproof.judge.weighing import findings_of
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.observations import Observation
-
-VALID = "valid"
-INVALID = "invalid"
-UNKNOWN = "unknown"
-NOT_APPLICABLE = "not applicable"
-#: Only the thresholds check says this: correct, but outside a limit of the plan.
-MISSED = "missed"
-#: Broken or undecided, but more than the plan claims.
-NOT_CLAIMED = "not claimed"
 
 EXIT_HARNESS_FAILED = EXIT_HARNESS  # its name in release 0.1.0
 
@@ -35,9 +36,6 @@ _WHATEVER_IS_CLAIMED = ("protocol", "faults", "thresholds")
 #: Of claims that are less than the strongest: what is said when one held, and the checks of what is more.
 _CLAIMED = {"no lost writes": "no acknowledged write is lost"}
 _STRONGER = {"linearizability": "linearizable", "sequential": "sequential"}
-
-#: The family of the checks of `@invariant`.
-INVARIANT = "invariant"
 
 NOTHING_CLAIMED = "nothing was claimed (no ledger, invariant or threshold)"
 NO_WRITE_CHECKED = "no user write was checked"
@@ -116,6 +114,7 @@ class Ruling:
     to_s: float | None = None
     #: Whether the console shows it. The report collapses the others.
     is_listed: bool = True
+    next_step: str = ""
 
     @property
     def sentence(self) -> str:
@@ -136,7 +135,8 @@ class Ruling:
             str(values[one]) for one in ("kind", "subject", "text", "effect", "explained_by")
         )
         from_s, to_s = (None if values[one] is None else float(values[one]) for one in ("from_s", "to_s"))
-        return cls(kind, subject, text, effect, why, int(values["count"]), from_s, to_s, bool(values["is_listed"]))
+        is_listed, next_step = bool(values["is_listed"]), str(values.get("next_step", ""))
+        return cls(kind, subject, text, effect, why, int(values["count"]), from_s, to_s, is_listed, next_step)
 
 
 @dataclass(slots=True)
@@ -169,6 +169,12 @@ class Check:
     rulings: tuple[Ruling, ...] = ()
     #: What checks with names of the user's have in common, such as "invariant".
     family: str = ""
+    #: The question that it answers. By default "data" if it looks for lost writes, and otherwise "replies".
+    question: Question | None = None
+    #: What the user should do if it fails.
+    next_step: str = ""
+    #: Its typed findings. Without any, the verdict and the reason are its finding.
+    findings: tuple[Finding, ...] = ()
 
     @property
     def kind(self) -> str:
@@ -190,6 +196,7 @@ class Check:
     def to_result(self) -> dict[str, Any]:
         """Without the evidence, whose size has no bound."""
         result = {name: getattr(self, name) for name in ("name", "verdict", "reason", "brief", "not_checked", "family")}
+        result["findings"] = [finding.to_json() for finding in findings_of(self)]
         return result | ({"observations": [one.to_json() for one in self.rulings]} if self.rulings else {})
 
     @classmethod
@@ -201,7 +208,9 @@ class Check:
         not_checked = tuple(map(str, result["not_checked"]))
         rulings = tuple(map(Ruling.from_json, result.get("observations", ())))
         family = str(result.get("family", INVARIANT if old_texts.is_invariant(name) else ""))
-        return cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings, family=family)
+        check = cls(name, verdict, reason, brief=brief, not_checked=not_checked, rulings=rulings, family=family)
+        check.findings = tuple(map(Finding.from_json, result.get("findings", ())))
+        return check
 
 
 def distinct_names(results: Sequence[tuple[str, str]]) -> list[str]:
@@ -256,12 +265,19 @@ class Verdict:
     omissions: list[str] = field(default_factory=list)
     #: One for each workload that the users ran.
     claimed: list[Claimed] = field(default_factory=list)
+    #: The kind of finding of each harness problem whose cause is known, such as a service that exited.
+    harness_kinds: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def decision(self) -> Decision:
+        """The five answers, and the findings behind them with their next steps."""
+        errors = [harness_error(text, self.harness_kinds.get(text, HARNESS_ERROR)) for text in self.harness_problems]
+        return decide([*errors, *(finding for check in self.checks for finding in findings_of(check))])
 
     @property
     def verdict(self) -> str:
         """The worst of the checks; without any that counts there was no data, which is ``unknown``."""
-        counting = [check.verdict for check in self.checks if SEVERITY[check.verdict]]
-        return max(counting, key=SEVERITY.__getitem__, default=UNKNOWN)
+        return self.decision.verdict
 
     @property
     def has_claims(self) -> bool:
@@ -279,9 +295,7 @@ class Verdict:
 
         A proven violation outranks a harness error.
         """
-        return exit_code(
-            self.verdict, missed_threshold=self.missed_threshold, harness_failed=bool(self.harness_problems)
-        )
+        return self.decision.exit_code
 
     @property
     def counterexample(self) -> dict[str, Any] | None:
@@ -372,6 +386,7 @@ class Verdict:
             **({"claims": self.claims} if self.claims else {}),
             "exit_code": self.exit_code,
             "summary": self.summary,
+            **self.decision.to_json(),
             "has_claims": self.has_claims,
             "claimed": [one.to_json() for one in self.claimed],
             "not_checked": self.not_checked,

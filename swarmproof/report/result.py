@@ -7,9 +7,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID, exit_code
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.listing import first_clause
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.judge.answers import Decision
+from swarmproof.judge.stored_decision import decision_of
+from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.load_info import LocustExit
 from swarmproof.report.numbers import count
@@ -47,6 +49,8 @@ class Result:
     left_behind: tuple[str, ...] = ()
     #: Whether the run has a workload, an invariant or a threshold.
     has_claims: bool = True
+    #: The five answers and their findings. None for a run that has not been judged.
+    decision: Decision | None = None
 
     @property
     def short_reason(self) -> str:
@@ -100,17 +104,17 @@ def result_of(verdict: StoredVerdict, problems: Sequence[str] = (), locust: Locu
     `problems` are harness errors that the file may lack.
     """
     harness = tuple(dict.fromkeys([*verdict.harness_problems, *problems]))
-    missed = [check.reason for check in verdict.checks if check.verdict == "missed"]
-    word, code = verdict.verdict, None
-    if harness or word in (VALID, INVALID, UNKNOWN):
-        code = exit_code(word, missed_threshold=bool(missed), harness_failed=bool(harness))
+    decision = decision_of(verdict.to_json(), problems)
+    code = decision.exit_code if decision else None
     reason = verdict.summary
     if code in (EXIT_HARNESS, EXIT_THRESHOLD):
-        reason = (harness or missed)[0]
+        reason = [*harness, *(check.reason for check in verdict.checks if check.verdict == "missed")][0]
     observations = tuple(observation.to_json() for observation in verdict.observations)
     not_checked, left_behind = tuple(verdict.not_checked or ()), tuple(undeleted_objects(verdict))
     has_claims = old_texts.has_claims(verdict.to_json()) if verdict.has_claims is None else verdict.has_claims
-    return Result(code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind, has_claims)
+    return Result(
+        code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind, has_claims, decision
+    )
 
 
 def process_exit_code(exit_code: int, locust: LocustExit) -> int:

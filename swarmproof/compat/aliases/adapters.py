@@ -105,3 +105,9 @@ def check_lost_appends(history: Any) -> Any:
     from swarmproof.workloads.list_append.losses import losses
 
     return losses(history).as_check()
+
+
+def qualify(self: Any, check: Any, workload: str = "") -> Any:
+    from swarmproof.judge.weighing import weigh
+
+    return weigh(*self.gaps_in(check, workload))

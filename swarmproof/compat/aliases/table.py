@@ -133,6 +133,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "find_operation": "judge.checks.performance.limit_names",
         "measure": "judge.checks.performance.measuring",
     },
+    "judge.gaps": _in("compat.aliases.judge", "softened unproven with_damaged_history"),
     "judge.read_back": {"field_of": _ADAPTERS},
     "judge.claims": _in("compat.aliases.claims", "ANY_CLAIMS ESTABLISHED_BY"),
     "judge.case": {"unsalvaged_workers": "compat.aliases.judge"},
@@ -277,6 +278,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
+    "judge.read_back": {"ReadBack": {"qualify": "qualify"}},
     "judge.case": {"Case": {"late_replicas": "late_replicas"}},
     "judge.counterexamples.proof": {"Proof": {"contradict": "contradict"}},
     "load.fleet.startup.jobs": {"PlanContext": {"from_text": "context_from_text"}},

@@ -1,7 +1,6 @@
 """The generator check: the load was what was asked for, and what it measured was the server, not itself."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.judge.checks.load_observations import observations_of_load
@@ -14,6 +13,7 @@ from swarmproof.judge.observations.rules import (
     UNFINISHED_RUN,
 )
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped
+from swarmproof.judge.weighing import weigh
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
@@ -92,7 +92,7 @@ def check(case: "Case") -> Check | None:
         reason = f"no arrival was dropped and no worker lost, but {advice}"
     observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *found)
     result = Check(NAME, VALID, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
-    return Accounting(case).apply(replace(result, observations=observations))
+    return weigh(result, rulings=Accounting(case).rule_on(observations))
 
 
 def _some(paths: Sequence[str]) -> str:

@@ -3,12 +3,15 @@
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.checker import Asked, Checker, node_labels
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL
 from swarmproof.judge.data.loss_counts import Losses
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.models.answers import judged_apart
+from swarmproof.judge.questions import DATA, REPLIES
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
+from swarmproof.judge.weighing import Doubt, weigh
 
 Search = Callable[[Sequence[Event]], Losses]
 
@@ -50,6 +53,7 @@ def merged(own: Check, found: Check) -> Check:
         reason=found.reason if own.verdict == found.verdict == INVALID else own.reason,
         evidence=own.evidence | found.evidence,
         examined=found.examined,
+        question=REPLIES if own.verdict == INVALID != found.verdict else DATA,
         not_checked=own.not_checked + found.not_checked,
     )
 
@@ -86,4 +90,5 @@ class SessionlessChecker(Checker):
         if stronger[0].verdict == VALID:
             return stronger
         reason = f"nothing is lost, but some reads were stale, and the sessions of a {self.name} are not checked"
-        return [replace(found[0], verdict=UNKNOWN, reason=reason)]
+        text = Advised(reason, f'set claims = "{NO_LOST_WRITES}", or read from the leader', in_full=reason)
+        return [weigh(found[0], [Doubt(self.name, text)])]

@@ -2,25 +2,20 @@
 
 import contextlib
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 from typing import Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.intervals import joined
-from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.observations.rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
-from swarmproof.judge.verdict import INVALID, SEVERITY, UNKNOWN, Check, Ruling
+from swarmproof.judge.questions import EXPLAINED
+from swarmproof.judge.verdict import INVALID, UNKNOWN, Ruling
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import RESTART, UNHEALTHY
 
-EXPLAINED: Final = "explained"
-
 _WORST_FIRST: Final = (INVALID, UNKNOWN, NOTED, EXPLAINED)
-#: A reason names so many observations; verdict.json has so many of each check.
-_NAMED: Final = 3
-_KEPT: Final = 100
 
 
 class Accounting:
@@ -116,16 +111,5 @@ class Accounting:
             from_s=round(max(0.0, self._case.seconds(min(times))), 1) if times else None,
             to_s=round(max(0.0, self._case.seconds(max(times))), 1) if times else None,
             is_listed=not explanation or rule.is_always_listed,
+            next_step=first.next_step or Advised.of(first.text).next_step,
         )
-
-    def apply(self, check: Check) -> Check:
-        """Rule on a check's observations. One that is more severe than the check's verdict replaces that."""
-        if not check.observations:
-            return check
-        rulings = self.rule_on(check.observations)
-        check = replace(check, observations=(), rulings=(*check.rulings, *rulings[:_KEPT]))
-        worst = rulings[0].effect
-        if worst not in (INVALID, UNKNOWN) or SEVERITY[worst] <= SEVERITY[check.verdict]:
-            return check
-        deciding = [ruling.sentence for ruling in rulings if ruling.effect == worst]
-        return replace(check, verdict=worst, reason=some_clauses(deciding, _NAMED))

@@ -7,16 +7,14 @@ import difflib
 import re
 from typing import Final, NamedTuple
 
-from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.judge.questions import DATA, INVALID, LIMITS, RECOVERY, REPLIES, TEST, UNKNOWN, Question
+from swarmproof.judge.questions import NOTED as NOTED  # noqa: PLC0414
 from swarmproof.records.histories import ledgers
 from swarmproof.records.histories import resource_notes as resources
 from swarmproof.records.run import load_kinds as load
 from swarmproof.records.run import service_kinds as services
 from swarmproof.records.run.invariants import UNTESTED_INVARIANTS, WORKER_ONLY_STATE
 from swarmproof.records.run.observations import DAMAGED_RECORDS
-
-#: The effect of an observation that leaves the verdict alone, and is printed beside it.
-NOTED: Final = "noted"
 
 FAILED_REQUESTS: Final = "failed requests"
 UNANSWERED_REQUESTS: Final = "unanswered requests"
@@ -39,10 +37,16 @@ SURPLUS_ARRIVALS: Final = "surplus arrivals"
 #: The tolerance for load that is meant to exceed the system's capacity.
 OVERLOAD: Final = "overload"
 
+RUN_LONGER: Final = "leave out the run time or raise it, so that the load outlasts the recovery deadline"
+FIND_OUTAGE: Final = "see in the server's log why it still fails, or raise recovery_within_s if it is only slow"
+READ_LOG: Final = "see in the run's logs/ why the service is down, or raise recovery_within_s if it is only slow"
+_FRESH_READS: Final = "read from the primary and past any cache, or add --tolerate stale"
+
 
 class Rule(NamedTuple):
     """How one kind of observation is accounted for."""
 
+    question: Question
     #: What was observed, for the manual.
     meaning: str
     #: INVALID, UNKNOWN or NOTED, if nothing explains it.
@@ -55,204 +59,414 @@ class Rule(NamedTuple):
     is_always_listed: bool = False
     #: With `by_fault`: the only kinds of fault that can cause it. Empty if any can.
     causes: tuple[str, ...] = ()
+    #: What to do if it fails the run, unless the observation has more specific advice.
+    next_step: str = ""
 
 
 RULES: Final[dict[str, Rule]] = {
     # Requests.
     FAILED_REQUESTS: Rule(
-        "Requests failed, and no `fail_ratio` threshold covers them", NOTED, True, ("failures", OVERLOAD)
+        REPLIES, "Requests failed, and no `fail_ratio` threshold covers them", NOTED, True, ("failures", OVERLOAD)
     ),
-    OUTAGE: Rule("A request name failed, hung or stalled, and then worked again", NOTED, True, ("outages", OVERLOAD)),
-    SILENCE: Rule("A busy request name fell silent or was only refused", NOTED, True, ("outages", OVERLOAD)),
+    OUTAGE: Rule(
+        RECOVERY, "A request name failed, hung or stalled, and then worked again", NOTED, True, ("outages", OVERLOAD)
+    ),
+    SILENCE: Rule(RECOVERY, "A busy request name fell silent or was only refused", NOTED, True, ("outages", OVERLOAD)),
     UNANSWERED_REQUESTS: Rule(
-        "Requests had waited for 3 s or more when their users were stopped", NOTED, True, ("unrecovered", OVERLOAD)
+        RECOVERY,
+        "Requests had waited for 3 s or more when their users were stopped",
+        NOTED,
+        True,
+        ("unrecovered", OVERLOAD),
     ),
     OPEN_OUTAGE: Rule(
+        RECOVERY,
         "An outage had not ended when the load did, before its deadline",
         UNKNOWN,
         tolerances=("unrecovered", OVERLOAD),
         is_always_listed=True,
+        next_step=RUN_LONGER,
     ),
     LASTING_OUTAGE: Rule(
+        RECOVERY,
         "An outage that lasted to the end, or a relapse after a fault, passed its deadline",
         INVALID,
         tolerances=("unrecovered", OVERLOAD),
         is_always_listed=True,
+        next_step=FIND_OUTAGE,
     ),
     UNPROVEN_RECOVERY: Rule(
-        "Nothing shows a recovery from a fault", UNKNOWN, tolerances=("unrecovered",), is_always_listed=True
+        RECOVERY,
+        "Nothing shows a recovery from a fault",
+        UNKNOWN,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        next_step=RUN_LONGER,
     ),
     NO_RECOVERY: Rule(
-        "No success between a fault and its deadline", INVALID, tolerances=("unrecovered",), is_always_listed=True
+        RECOVERY,
+        "No success between a fault and its deadline",
+        INVALID,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        next_step=FIND_OUTAGE,
     ),
     # Thresholds and tolerances.
     WEAK_THRESHOLD: Rule(
-        "A threshold passed that this run could not have missed, or only by counting untimed events", NOTED
+        LIMITS, "A threshold passed that this run could not have missed, or only by counting untimed events", NOTED
     ),
-    UNUSED_TOLERANCE: Rule("A tolerance names a request or service that the run did not have", NOTED),
+    UNUSED_TOLERANCE: Rule(TEST, "A tolerance names a request or service that the run did not have", NOTED),
     # Services.
-    services.RESTART: Rule("A service exited and was restarted", UNKNOWN, True, ("restarts",), is_always_listed=True),
-    services.EXIT: Rule("A service exited and stayed down", UNKNOWN, False, ("exits",), is_always_listed=True),
+    services.RESTART: Rule(
+        RECOVERY,
+        "A service exited and was restarted",
+        UNKNOWN,
+        True,
+        ("restarts",),
+        is_always_listed=True,
+        next_step="see in the run's logs/ why it exited, or add --tolerate restarts",
+    ),
+    services.EXIT: Rule(
+        RECOVERY,
+        "A service exited and stayed down",
+        UNKNOWN,
+        False,
+        ("exits",),
+        is_always_listed=True,
+        next_step="see in the run's logs/ why it exited, or add --tolerate exits",
+    ),
     services.UNHEALTHY: Rule(
-        "A service failed its health check for a while", UNKNOWN, True, ("unhealthy", OVERLOAD), is_always_listed=True
+        RECOVERY,
+        "A service failed its health check for a while",
+        UNKNOWN,
+        True,
+        ("unhealthy", OVERLOAD),
+        is_always_listed=True,
+        next_step="see in the run's logs/ why it was unhealthy, or add --tolerate unhealthy",
     ),
     services.UNHEALTHY_AT_END: Rule(
+        RECOVERY,
         "At the end, a service fails its health or readiness check, keeps restarting, or has not rejoined its cluster",
         UNKNOWN,
         tolerances=("unhealthy",),
         is_always_listed=True,
+        next_step=READ_LOG,
     ),
-    services.UNRECOVERED: Rule("One of the four above, not tolerated, outlasted the recovery deadline", INVALID),
-    services.CRASHED_CHILD: Rule("A long-lived child process of a service crashed", NOTED, True, ("children",)),
+    services.UNRECOVERED: Rule(
+        RECOVERY, "One of the four above, not tolerated, outlasted the recovery deadline", INVALID, next_step=READ_LOG
+    ),
+    services.CRASHED_CHILD: Rule(
+        RECOVERY, "A long-lived child process of a service crashed", NOTED, True, ("children",)
+    ),
     services.MISSING_CHILD: Rule(
+        RECOVERY,
         "A child process from before the load ended without a known crash, and was not replaced",
         NOTED,
         tolerances=("children",),
     ),
     services.UNREPLACED_CHILD: Rule(
+        RECOVERY,
         "A child process crashed or was killed by `kill-child`, and was not replaced in time",
         UNKNOWN,
         tolerances=("children",),
         is_always_listed=True,
+        next_step="have the service restart its children, or add --tolerate children",
     ),
-    services.PAUSED_CHILD: Rule("A child process was stopped for a second or more", NOTED, True, ("children",)),
+    services.PAUSED_CHILD: Rule(
+        RECOVERY, "A child process was stopped for a second or more", NOTED, True, ("children",)
+    ),
     services.FROZEN_CHILD: Rule(
-        "A child process was still stopped at the end", UNKNOWN, tolerances=("children",), is_always_listed=True
+        RECOVERY,
+        "A child process was still stopped at the end",
+        UNKNOWN,
+        tolerances=("children",),
+        is_always_listed=True,
+        next_step="have the service replace children that hang, or add --tolerate children",
     ),
     services.CHANGED_WORKLOAD: Rule(
+        TEST,
         "Somebody else changed the pod template of a Kubernetes workload; of the faults, only a `command` explains it",
         UNKNOWN,
         True,
         is_always_listed=True,
         causes=("command",),
+        next_step="pause other deployments to the namespace, and run again",
     ),
     services.REMOVED_POD: Rule(
+        TEST,
         "Somebody else deleted or evicted a pod, or scaled to 0; of the faults, only a `command` explains it",
         UNKNOWN,
         True,
         ("restarts",),
         is_always_listed=True,
         causes=("command",),
+        next_step="see in `kubectl get events` who removed it, or add --tolerate restarts",
     ),
     services.SCALED_WORKLOAD: Rule(
-        "An autoscaler or somebody else changed its number of replicas", NOTED, is_always_listed=True
+        TEST, "An autoscaler or somebody else changed its number of replicas", NOTED, is_always_listed=True
     ),
-    services.KUBERNETES_WARNING: Rule("Kubernetes recorded a warning event about a workload", NOTED, True),
-    services.FAILED_HEAL: Rule("A fault could not be healed as planned", UNKNOWN),
-    services.LEADER_CHANGE: Rule("Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
+    services.KUBERNETES_WARNING: Rule(RECOVERY, "Kubernetes recorded a warning event about a workload", NOTED, True),
+    services.FAILED_HEAL: Rule(
+        TEST,
+        "A fault could not be healed as planned",
+        UNKNOWN,
+        next_step="see in the run's logs/ why the service or the heal command failed",
+    ),
+    services.LEADER_CHANGE: Rule(RECOVERY, "Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
     services.FAILED_HARNESS: Rule(
-        "swarmproof's proxy, network, simulated disk, health probe or watch of a cluster failed", UNKNOWN
+        TEST,
+        "swarmproof's proxy, network, simulated disk, health probe or watch of a cluster failed",
+        UNKNOWN,
+        next_step="check this machine's memory, disk and open files, and run again",
     ),
     # The locustfile.
-    load.FAILED_ASSERT: Rule("An `assert` of the script failed, in any task, greenlet or thread", INVALID, True),
-    load.SETUP_NOT_REPEATED: Rule("A user reconnected without repeating the requests of `on_start`", NOTED),
-    load.NOT_RECONNECTED: Rule("A script kept using a lost connection for over 3 s", NOTED, True),
-    load.DOUBTFUL_ASSERT: Rule("An `assert` failed after one of the two above", UNKNOWN, True),
-    load.ACCEPTED_ERRORS: Rule("A `check` accepted JSON-RPC errors under a name that had had no result", NOTED),
+    load.FAILED_ASSERT: Rule(
+        REPLIES,
+        "An `assert` of the script failed, in any task, greenlet or thread",
+        INVALID,
+        True,
+        next_step="compare that line of the script with what the server returned",
+    ),
+    load.SETUP_NOT_REPEATED: Rule(TEST, "A user reconnected without repeating the requests of `on_start`", NOTED),
+    load.NOT_RECONNECTED: Rule(TEST, "A script kept using a lost connection for over 3 s", NOTED, True),
+    load.DOUBTFUL_ASSERT: Rule(
+        REPLIES,
+        "An `assert` failed after one of the two above",
+        UNKNOWN,
+        True,
+        next_step="reconnect after a lost connection, and log in from `on_connect`",
+    ),
+    load.ACCEPTED_ERRORS: Rule(
+        REPLIES, "A `check` accepted JSON-RPC errors under a name that had had no result", NOTED
+    ),
     load.UNFINISHED_CHECK: Rule(
+        TEST,
         "A thread or greenlet of the script had yet to reach an `assert` when the test ended",
         UNKNOWN,
         tolerances=("unfinished",),
+        next_step="join the thread in `on_stop`, or add --tolerate unfinished",
     ),
-    load.SCRIPT_EXCEPTION: Rule("The script raised another exception", UNKNOWN, True, ("exceptions",)),
-    load.INTERNAL_ERROR: Rule("swarmproof's or Locust's own code raised an exception", UNKNOWN),
-    load.CUT_RESPONSE: Rule("A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)),
+    load.SCRIPT_EXCEPTION: Rule(
+        TEST,
+        "The script raised another exception",
+        UNKNOWN,
+        True,
+        ("exceptions",),
+        next_step="fix that line of the script, or add --tolerate exceptions",
+    ),
+    load.INTERNAL_ERROR: Rule(
+        TEST,
+        "swarmproof's or Locust's own code raised an exception",
+        UNKNOWN,
+        next_step="report it as a bug of swarmproof, with the traceback from the run's logs/",
+    ),
+    load.CUT_RESPONSE: Rule(
+        REPLIES, "A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)
+    ),
     load.UNFINISHED_BODY: Rule(
+        REPLIES,
         "A body without `stream=True` had begun, but not ended, when its user stopped waiting",
         NOTED,
         True,
         ("unrecovered", OVERLOAD),
     ),
-    load.RESENT_REQUEST: Rule("A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
-    load.OTHER_PROTOCOL: Rule("A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
-    load.LATE_REPLY: Rule("A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
+    load.RESENT_REQUEST: Rule(REPLIES, "A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
+    load.OTHER_PROTOCOL: Rule(TEST, "A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
+    load.LATE_REPLY: Rule(REPLIES, "A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
     load.EARLY_END: Rule(
+        TEST,
         "The load ended before its run time, its shape or its stages did, or a feed ran out",
         NOTED,
         False,
         ("early-end",),
     ),
-    load.STATISTICS_RESET: Rule("Locust's statistics were reset, and cover less than the result", NOTED),
-    load.BLOCKED_USERS: Rule("Users waited in an unknown client until they were stopped", NOTED, False, (OVERLOAD,)),
-    load.UNTIMED_EVENTS: Rule("For half of the load or more, only events without a response time succeeded", NOTED),
-    load.SLOW_STOP: Rule("Stopping the users took over 10 s longer than `--stop-timeout`", NOTED),
+    load.STATISTICS_RESET: Rule(TEST, "Locust's statistics were reset, and cover less than the result", NOTED),
+    load.BLOCKED_USERS: Rule(
+        TEST, "Users waited in an unknown client until they were stopped", NOTED, False, (OVERLOAD,)
+    ),
+    load.UNTIMED_EVENTS: Rule(
+        TEST, "For half of the load or more, only events without a response time succeeded", NOTED
+    ),
+    load.SLOW_STOP: Rule(TEST, "Stopping the users took over 10 s longer than `--stop-timeout`", NOTED),
     # Final reads.
     ledgers.VANISHED_WRITES: Rule(
+        DATA,
         "A final read lacked a required write, edit or deletion that an earlier one had shown",
         INVALID,
         tolerances=("stale",),
+        next_step=_FRESH_READS,
     ),
     ledgers.DISAGREEING_READS: Rule(
-        "A duplicate or an unacknowledged write was in some final reads only", UNKNOWN, tolerances=("stale",)
+        DATA,
+        "A duplicate or an unacknowledged write was in some final reads only",
+        UNKNOWN,
+        tolerances=("stale",),
+        next_step=_FRESH_READS,
     ),
     ledgers.STALE_ENTRY_READS: Rule(
-        "A read that was passed to `saw` lacked an edit that had been acknowledged", INVALID, tolerances=("stale",)
+        REPLIES,
+        "A read that was passed to `saw` lacked an edit that had been acknowledged",
+        INVALID,
+        tolerances=("stale",),
+        next_step=_FRESH_READS,
     ),
-    ledgers.STALE_RESPONSES: Rule("The same, in a response that a `Resource` observed", NOTED, tolerances=("stale",)),
+    ledgers.STALE_RESPONSES: Rule(
+        REPLIES, "The same, in a response that a `Resource` observed", NOTED, tolerances=("stale",)
+    ),
     ledgers.UNSEEN_EDITS: Rule(
-        "The same, and no such edit ever appeared before its object was deleted", UNKNOWN, tolerances=("stale",)
+        DATA,
+        "The same, and no such edit ever appeared before its object was deleted",
+        UNKNOWN,
+        tolerances=("stale",),
+        next_step="keep some edited objects until the end, or add --tolerate stale",
     ),
     ledgers.LATE_ENTRIES: Rule(
+        DATA,
         "Outside the faults, a read lacked a write that was older than `within`, and arrived later",
         INVALID,
         tolerances=("late", "stale", OVERLOAD),
+        next_step="raise within=, or add --tolerate late",
     ),
     ledgers.ORPHAN_ENTRIES: Rule(
-        "A ledger has an entry that the ledger it `follows` lacks", INVALID, tolerances=("orphans",)
+        DATA,
+        "A ledger has an entry that the ledger it `follows` lacks",
+        INVALID,
+        tolerances=("orphans",),
+        next_step="start the work only after the write has committed, or add --tolerate orphans",
     ),
-    ledgers.REFUSED_ENTRIES: Rule("A refused write exists", INVALID),
-    ledgers.UNWRITTEN_ENTRIES: Rule("A list has a ref of this test's series that no write used", UNKNOWN),
+    ledgers.REFUSED_ENTRIES: Rule(
+        DATA,
+        "A refused write exists",
+        INVALID,
+        next_step="roll back before refusing, or take that status out of refused=",
+    ),
+    ledgers.UNWRITTEN_ENTRIES: Rule(
+        DATA,
+        "A list has a ref of this test's series that no write used",
+        UNKNOWN,
+        next_step="send only refs that write() returned, and have the reader return them unchanged",
+    ),
     ledgers.ALTERED_ENTRIES: Rule(
-        "A list has a value that resembles this test's refs, such as a shortened one", NOTED, tolerances=("altered",)
+        DATA,
+        "A list has a value that resembles this test's refs, such as a shortened one",
+        NOTED,
+        tolerances=("altered",),
     ),
     ledgers.UNDECIDED_WRITES: Rule(
-        "Only the script can know whether a missing write was acknowledged, or an existing one refused", UNKNOWN
+        DATA,
+        "Only the script can know whether a missing write was acknowledged, or an existing one refused",
+        UNKNOWN,
+        next_step="call ref.acknowledge() or ref.refuse() in the block",
     ),
     ledgers.INDETERMINATE_WRITES: Rule(
+        DATA,
         "Writes were indeterminate outside the faults",
         NOTED,
         tolerances=("indeterminate", "failures", "outages", OVERLOAD),
     ),
     ledgers.STALLED_LEDGER: Rule(
+        DATA,
         "Most writes of a ledger, or all from some point on, were neither acknowledged, refused nor found",
         UNKNOWN,
         tolerances=("indeterminate", "unrecovered", OVERLOAD),
+        next_step="if those are refusals, list their status in refused= or call ref.refuse()",
     ),
     resources.RACE_KINDS[resources.FIELD_RACE]: Rule(
-        "In a race, the update of one field undid that of another", INVALID, False, ("field-race",), True
+        DATA,
+        "In a race, the update of one field undid that of another",
+        INVALID,
+        False,
+        ("field-race",),
+        True,
+        next_step="update only the fields that were sent, or add --tolerate field-race",
     ),
     resources.RACE_KINDS[resources.DELETE_RACE]: Rule(
-        "In a race, an update brought back a deleted object", INVALID, False, ("delete-race",), True
+        DATA,
+        "In a race, an update brought back a deleted object",
+        INVALID,
+        False,
+        ("delete-race",),
+        True,
+        next_step="make an update fail if its row is gone, or add --tolerate delete-race",
     ),
     resources.RACE_KINDS[resources.ETAG_RACE]: Rule(
-        "In a race, two updates with the same `If-Match` both succeeded", INVALID, False, ("etag-race",), True
+        DATA,
+        "In a race, two updates with the same `If-Match` both succeeded",
+        INVALID,
+        False,
+        ("etag-race",),
+        True,
+        next_step="compare the ETag and write in one transaction, or add --tolerate etag-race",
     ),
     resources.UNCHECKED_PART: Rule(
-        "A `Resource` left out a declared field, or some objects", NOTED, tolerances=("unchecked",)
+        DATA, "A `Resource` left out a declared field, or some objects", NOTED, tolerances=("unchecked",)
     ),
     resources.UNPROVED_EDITS: Rule(
+        DATA,
         "The script made edits or deletions of a kind that had no effect in the proof of a `Resource`",
         UNKNOWN,
         tolerances=("unchecked",),
+        next_step="declare only fields that an update stores, or add --tolerate unchecked",
     ),
-    resources.UNTRIED_RACE: Rule("Too few pairs of a race counted", UNKNOWN, False, ("untried-race",), True),
+    resources.UNTRIED_RACE: Rule(
+        DATA,
+        "Too few pairs of a race counted",
+        UNKNOWN,
+        False,
+        ("untried-race",),
+        True,
+        next_step="pass races=False, or add --tolerate untried-race",
+    ),
     UNTESTED_INVARIANTS: Rule(
-        "An invariant held, but the load may have changed nothing", UNKNOWN, tolerances=("refusals",)
+        DATA,
+        "An invariant held, but the load may have changed nothing",
+        UNKNOWN,
+        tolerances=("refusals",),
+        next_step="make the script's writes succeed, or add --tolerate refusals",
     ),
-    WORKER_ONLY_STATE: Rule("An invariant reads a variable that only workers have changed", UNKNOWN),
-    DIVERGED_NODES: Rule("The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED),
-    INCOMPLETE_FINAL_STATE: Rule("A node was late for the final reads or missed some that the claim can spare", NOTED),
+    WORKER_ONLY_STATE: Rule(
+        DATA,
+        "An invariant reads a variable that only workers have changed",
+        UNKNOWN,
+        next_step="run without workers, or ask the application or a Ledger instead",
+    ),
+    DIVERGED_NODES: Rule(
+        DATA, "The nodes of a store disagree in the final reads, in a way that the claim allows", NOTED
+    ),
+    INCOMPLETE_FINAL_STATE: Rule(
+        DATA, "A node was late for the final reads or missed some that the claim can spare", NOTED
+    ),
     # Records.
-    DAMAGED_RECORDS: Rule("A record file is missing, incomplete, altered or was added after the run", UNKNOWN),
-    UNFINISHED_RUN: Rule("The run was killed, or is still in progress", UNKNOWN),
+    DAMAGED_RECORDS: Rule(
+        TEST,
+        "A record file is missing, incomplete, altered or was added after the run",
+        UNKNOWN,
+        next_step="check a complete copy of the run directory, or free disk space and run again",
+    ),
+    UNFINISHED_RUN: Rule(
+        TEST,
+        "The run was killed, or is still in progress",
+        UNKNOWN,
+        next_step="wait for the run to end, or run it again",
+    ),
     # The load generator.
-    LOST_WORKER: Rule("A worker died or was cut off, and did not return", UNKNOWN),
-    RETURNED_WORKER: Rule("A worker was cut off from the master, and returned with its records", NOTED),
-    GENERATOR_TROUBLE: Rule("The generator fell behind, ran out of a resource, or could not run some users", UNKNOWN),
-    SURPLUS_ARRIVALS: Rule("The workers sent more requests than `--rate` asked for", NOTED),
+    LOST_WORKER: Rule(
+        TEST,
+        "A worker died or was cut off, and did not return",
+        UNKNOWN,
+        next_step="check the worker's log, memory and network, and run again",
+    ),
+    RETURNED_WORKER: Rule(TEST, "A worker was cut off from the master, and returned with its records", NOTED),
+    GENERATOR_TROUBLE: Rule(
+        TEST,
+        "The generator fell behind, ran out of a resource, or could not run some users",
+        UNKNOWN,
+        next_step="add workers or users, or lower the rate",
+    ),
+    SURPLUS_ARRIVALS: Rule(TEST, "The workers sent more requests than `--rate` asked for", NOTED),
 }
 #: For a kind that this release does not know, such as that of a plugin.
-DEFAULT_RULE: Final = Rule("Any other kind", UNKNOWN)
+DEFAULT_RULE: Final = Rule(TEST, "Any other kind", UNKNOWN)
 
 _TOLERANCE: Final = re.compile(r"\s*([^{}]*?)\s*(?:\{(.+)\})?\s*", re.DOTALL)
 

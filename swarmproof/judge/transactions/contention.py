@@ -10,9 +10,12 @@ from typing import Final, Protocol
 
 import numpy as np
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.kinds import NOTHING_EXAMINED
 from swarmproof.judge.transactions.columns import Ints
-from swarmproof.judge.verdict import UNKNOWN, VALID, Check, plural
+from swarmproof.judge.verdict import VALID, Check, plural
+from swarmproof.judge.weighing import Doubt, weigh
 from swarmproof.records.histories.operations import OK
 
 #: Keys are examined in groups of about this many accesses, to bound the memory.
@@ -66,7 +69,7 @@ def untested(check: Check, transactions: int, *, is_required: bool) -> Check:
     why = f"0 of {plural(transactions, 'transaction')} overlapped another on a key"
     advice = "use more users, a higher rate or fewer keys"
     if is_required:
-        return replace(check, verdict=UNKNOWN, reason=f"{why}, so isolation was not tested; {advice}")
+        return weigh(check, [Doubt(NOTHING_EXAMINED, Advised(f"{why}, so isolation was not tested", advice))])
     reason = f"no anomaly, but isolation was not tested: {why}"
     return replace(check, reason=reason, not_checked=(*check.not_checked, f"isolation under concurrency ({why})"))
 

@@ -14,6 +14,7 @@ import threading
 from dataclasses import asdict, dataclass
 from typing import Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import append_text
@@ -40,6 +41,8 @@ class Observation:
     count: int = 1
     #: The name of the pod that it concerns, if any. A subject keeps its name when its pod is replaced.
     pod: str = ""
+    #: What to do about it, if there is better advice than that of its kind.
+    next_step: str = ""
 
 
 def append_observation(run: RunDirectory, observation: Observation) -> None:
@@ -47,6 +50,8 @@ def append_observation(run: RunDirectory, observation: Observation) -> None:
     values = asdict(observation) | {"subject": redact(observation.subject), "text": redact(observation.text)}
     if pod := values.pop("pod"):
         values["pod"] = redact(pod)
+    if next_step := values.pop("next_step") or Advised.of(observation.text).next_step:
+        values["next_step"] = redact(next_step)
     with _writing:
         append_text(run.file(OBSERVATIONS_FORMAT.files), json.dumps(OBSERVATIONS_FORMAT.stamp(values)) + "\n")
 
@@ -66,11 +71,11 @@ def _parse(line: bytes) -> Observation | None:
         values = json.loads(line)
         kind, subject, text = (values[name] for name in ("kind", "subject", "text"))
         from_ns, to_ns, count = (values[name] for name in ("from_ns", "to_ns", "count"))
-        pod = values.get("pod", "")
+        pod, next_step = values.get("pod", ""), values.get("next_step", "")
     except (ValueError, TypeError, KeyError, RecursionError):
         return None
-    has_texts = all(isinstance(one, str) for one in (kind, subject, text, pod))
+    has_texts = all(isinstance(one, str) for one in (kind, subject, text, pod, next_step))
     has_times = all(one is None or (type(one) is int and abs(one) < 2**63) for one in (from_ns, to_ns))
     if not (has_texts and has_times and type(count) is int):
         return None
-    return Observation(kind, redact(subject), redact(text), from_ns, to_ns, count, pod)
+    return Observation(kind, redact(subject), redact(text), from_ns, to_ns, count, pod, redact(next_step))

@@ -15,6 +15,7 @@ from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.history import read_history
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import Check
+from swarmproof.judge.weighing import weigh
 from swarmproof.records.measurements.evidence import CONNECTS, USERS_ENDED, USERS_STARTED
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
@@ -107,7 +108,8 @@ class World:
 
 
 def checked(case: Case) -> Check:
-    return Accounting(case).apply(liveness.check(case))
+    check = liveness.check(case)
+    return weigh(check, rulings=Accounting(case).rule_on(check.observations))
 
 
 def result_of(check: Check) -> str:

@@ -9,9 +9,11 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of
 from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
-from swarmproof.judge.gaps import unless_reply_was_replaced, unproven, without_uncheckable
+from swarmproof.judge.gaps import lost_workers, of_other_writers, replaced_replies
+from swarmproof.judge.kinds import FAILED_CHECKER, UNREAD_DATA
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
+from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, plural
+from swarmproof.judge.weighing import Doubt, stating, weigh
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import InjectedStatus
@@ -31,7 +33,7 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     try:
         checker = checker_of(workload)
     except PluginError as error:
-        return [Check(workload, UNKNOWN, str(error))]
+        return _failed(workload, str(error))
     asked = Asked(
         claim_for(workload, case.stated),
         start_ns=case.start_ns,
@@ -47,21 +49,26 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     try:
         with SPECS.blaming(workload):
             found = checker.check_run(case.events, asked)
-            found = [without_uncheckable(check, case, workload, rest_of) for check in found]
+            doubted = [of_other_writers(check, case, workload, rest_of) for check in found]
     except PluginError as error:
-        return [Check(workload, UNKNOWN, str(error))]
+        return _failed(workload, str(error))
     except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
         # A user's own store may return anything.
-        return [Check(workload, UNKNOWN, f"unexpected results for the {workload} workload: {error}")]
+        return _failed(workload, f"unexpected results for the {workload} workload: {error}")
     except MemoryError:
         raise
     except Exception as error:  # a checker's bug must not cost the run its other checks and its report
-        return [Check(workload, UNKNOWN, f"the checker failed: {error!r}")]
-    found = [_unless_unread(case, workload, check) for check in found]
-    if workload != LEDGER:  # which knows the status that each write got
-        found = [unless_reply_was_replaced(check, case) for check in found]
-    lost = () if checker.handles_gaps else case.unsalvaged_workers
-    return [unproven(_explained(case, check, checker), lost) for check in found]
+        return _failed(workload, f"the checker failed: {error!r}")
+    of_run = [] if workload == LEDGER else list(replaced_replies(case))  # a ledger knows the status of each write
+    of_run += lost_workers(() if checker.handles_gaps else case.unsalvaged_workers)
+    return [
+        weigh(_explained(case, check, checker), [*doubts, *_unread(case, workload, check), *of_run])
+        for check, doubts in doubted
+    ]
+
+
+def _failed(workload: str, why: str) -> list[Check]:
+    return [stating(Check(workload, UNKNOWN, why), kind=FAILED_CHECKER)]
 
 
 def _rest_of(case: Case, checker: Checker, asked: Asked, check: Check, names: Collection[str]) -> Check | None:
@@ -72,16 +79,16 @@ def _rest_of(case: Case, checker: Checker, asked: Asked, check: Check, names: Co
     return next((again for again in repeated if (again.name, again.verdict) == (check.name, INVALID)), None)
 
 
-def _unless_unread(case: Case, workload: str, check: Check) -> Check:
+def _unread(case: Case, workload: str, check: Check) -> list[Doubt]:
     """Only complete final reads establish "no lost writes". Checks that count losses account for that themselves."""
     establishing = installed()[workload].claims.get(NO_LOST_WRITES, ())
-    if check.verdict != VALID or check.name not in establishing or "acknowledged_writes" in check.evidence:
-        return check
+    if check.name not in establishing or "acknowledged_writes" in check.evidence:
+        return []
     if claim_for(workload, case.stated) != NO_LOST_WRITES:
-        return check
+        return []
     was_read = any(event.final and event.status == OK for event in case.events.others.get(workload, ()))
     why = case.read_back.why_incomplete or ("" if was_read else "there was no final read")
-    return replace(check, verdict=UNKNOWN, reason=why) if why else check
+    return [Doubt(UNREAD_DATA, why)] if why else []
 
 
 def _explained(case: Case, check: Check, checker: Checker) -> Check:

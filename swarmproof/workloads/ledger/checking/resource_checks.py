@@ -8,8 +8,9 @@ from typing import Any, Final
 from swarmproof.core.redaction import redact
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.gaps import without_verdict
+from swarmproof.judge.kinds import RACE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.judge.weighing import without_accusations
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.records.run.observations import Observation
@@ -147,8 +148,7 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
 def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Check) -> Check:
     cause = conclusion.doubts[0].cause if conclusion.verdict == UNKNOWN else None
     if cause in (Cause.UNRELIABLE_RESOURCE, Cause.UNCHECKED_OBJECTS):
-        evidence = {"lost_at_least": False} | without_verdict(check).evidence
-        del evidence["incomplete_records"]
+        evidence = {"lost_at_least": False} | without_accusations(check.evidence)
         return replace(check, evidence=evidence, observations=())
     # The ledger's remedy is a method that a resource lacks.
     if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
@@ -212,7 +212,7 @@ def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
     pairs, violations, kind = int(result["pairs"]), int(result["violations"]), notes.RACE_KINDS[race]
     evidence = {"resource": name, "race": race, "tried": result["tried"], "pairs": pairs, "violations": violations}
     counted = plural(pairs, "overlapping pair")
-    check = Check(f"race {name} {race}", VALID, f"{name}: {subject}: {success} in {counted}", evidence)
+    check = Check(f"race {name} {race}", VALID, f"{name}: {subject}: {success} in {counted}", evidence, family=RACE)
     evidence["errors"] = errors = int(result.get("errors", 0))
     if errors:
         check.reason += f"; {plural(errors, 'request')} got a 5xx"

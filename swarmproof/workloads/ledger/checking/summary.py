@@ -52,6 +52,7 @@ def as_check(audit: Audit, conclusion: Conclusion) -> Check:
         examined=examined_of(facts["acknowledged_writes"], what, (), period, audit.asked),
         not_checked=tuple(_not_checked(audit, conclusion, facts)),
         observations=tuple(_observations(audit, conclusion, facts)),
+        family=LEDGER,
     )
 
 

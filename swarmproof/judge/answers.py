@@ -1,0 +1,170 @@
+"""`decide`: from the findings of a run to its five answers, its verdict and its exit code. Nothing else sets these."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from typing import Any, Final
+
+from swarmproof.core.advice import Advised
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.judge.kinds import NOTHING_EXAMINED, SYMPTOMS, TOLERATED, default_next_step
+from swarmproof.judge.questions import (
+    DATA,
+    FAILING,
+    HARNESS_ERROR,
+    INVALID,
+    LIMITS,
+    MISSED,
+    NOTED,
+    RECOVERY,
+    REPLIES,
+    TEST,
+    UNKNOWN,
+    VALID,
+    Finding,
+    LostWrites,
+    Question,
+)
+
+__all__ = ["Answer", "Decision", "Finding", "LostWrites", "Question", "Value", "decide", "harness_error"]
+
+_EXIT_CODES: Final = {INVALID: EXIT_INVALID, HARNESS_ERROR: EXIT_HARNESS, UNKNOWN: EXIT_UNKNOWN, MISSED: EXIT_THRESHOLD}
+#: The order of equally bad findings. An unsound test comes first, because the others may follow from it.
+_ORDER: Final = (TEST, DATA, REPLIES, RECOVERY, LIMITS)
+#: The order of passes: what a user has to ask for comes before what every run checks.
+_ORDER_OF_PASSES: Final = (DATA, RECOVERY, LIMITS, REPLIES, TEST)
+_NOT_ASKED: Final = {
+    REPLIES: "no reply was checked",
+    DATA: "no write was read back",
+    RECOVERY: "there was no fault or outage to recover from",
+    LIMITS: "no limit was checked",
+    TEST: "there is no record of the load",
+}
+
+
+class Value(StrEnum):
+    YES = "yes"
+    NO = "no"
+    UNKNOWN = "unknown"
+    NOT_ASKED = "not asked"
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """The answer to one question, with its main reason."""
+
+    question: Question
+    value: Value
+    sentence: str
+    #: All findings about the question, the worst first, including the consequences of others.
+    findings: tuple[Finding, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """What `decide` returns."""
+
+    verdict: str
+    exit_code: int
+    answers: Mapping[Question, Answer]
+    #: One for each cause, the worst first. The passes come last.
+    findings: tuple[Finding, ...]
+
+    @property
+    def problems(self) -> list[Finding]:
+        """The findings that fail the run. The first gives the exit code."""
+        return [finding for finding in self.findings if finding.effect in FAILING]
+
+    @property
+    def noted(self) -> list[Finding]:
+        """What is abnormal and unexplained, but does not fail the run."""
+        return [finding for finding in self.findings if finding.effect == NOTED]
+
+    @property
+    def reason(self) -> str:
+        """The sentence beside the headline: the worst problem, or else the main thing that was shown."""
+        return next(finding.sentence for finding in self.findings if finding.effect != NOTED)
+
+    @property
+    def next_steps(self) -> list[str]:
+        return list(dict.fromkeys(finding.next_step for finding in self.problems))
+
+    @property
+    def losses(self) -> list[LostWrites]:
+        return [finding.loss for finding in self.answers[DATA].findings if finding.loss]
+
+    def to_json(self) -> dict[str, Any]:
+        """Return its entries in verdict.json."""
+        answers = {
+            str(question): {"value": str(answer.value), "sentence": answer.sentence}
+            for question, answer in self.answers.items()
+        }
+        return {"answers": answers, "findings": [finding.to_json() for finding in self.findings]}
+
+
+def decide(findings: Iterable[Finding]) -> Decision:
+    """The worst finding gives the verdict and the exit code. The findings of a decision can be passed again."""
+    found = list(dict.fromkeys(_completed(findings)))
+    if not any(finding.effect in (INVALID, UNKNOWN, VALID) for finding in found):
+        found += _completed([Finding(TEST, NOTHING_EXAMINED, "", UNKNOWN, "there is nothing to check")])
+    found.sort(key=_importance)
+    verdict = next(finding.effect for finding in found if finding.effect in (INVALID, UNKNOWN, VALID))
+    is_sound = not any(finding.question == TEST and finding.effect in FAILING for finding in found)
+    answers = {question: _answer(question, found, is_sound=is_sound) for question in Question}
+    return Decision(verdict, _EXIT_CODES.get(found[0].effect, EXIT_VALID), answers, _by_cause(found))
+
+
+def harness_error(problem: str, kind: str = HARNESS_ERROR) -> Finding:
+    """Return the finding for something that kept swarmproof from running or reporting the test."""
+    text = Advised.of(problem)
+    return Finding(TEST, kind, "", HARNESS_ERROR, text.sentence, text.next_step)
+
+
+def _completed(findings: Iterable[Finding]) -> Iterator[Finding]:
+    for finding in findings:
+        default = default_next_step(finding.kind, finding.effect) if finding.effect in FAILING else ""
+        yield replace(finding, next_step=finding.next_step or default, consequences=())
+        yield from _completed(finding.consequences)
+
+
+def _importance(finding: Finding) -> tuple[int, bool, int]:
+    if finding.effect == VALID:
+        return finding.rank, not finding.examined, _ORDER_OF_PASSES.index(finding.question)
+    return finding.rank, False, _ORDER.index(finding.question)
+
+
+def _answer(question: Question, findings: Sequence[Finding], *, is_sound: bool) -> Answer:
+    about = tuple(finding for finding in findings if finding.question == question)
+    if about and about[0].effect in FAILING:
+        is_open = about[0].effect == UNKNOWN and question != TEST
+        return Answer(question, Value.UNKNOWN if is_open else Value.NO, about[0].sentence, about)
+    passed = next((finding for finding in about if finding.effect == VALID and finding.examined), None)
+    if passed is None:
+        tolerated = (finding.sentence for finding in about if finding.kind == TOLERATED)
+        return Answer(question, Value.NOT_ASKED, next(tolerated, _NOT_ASKED[question]), about)
+    if not is_sound:
+        return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test was not sound", about)
+    return Answer(question, Value.YES, passed.sentence, about)
+
+
+def _by_cause(findings: Sequence[Finding]) -> tuple[Finding, ...]:
+    """Put each symptom under its cause, which is at least as bad. This changes no answer."""
+    places = {kind: place for place, kind in enumerate(SYMPTOMS)}
+    groups: dict[Finding, list[Finding]] = {}
+    for finding in sorted(findings, key=lambda finding: (finding.rank, places.get(finding.kind, len(places)))):
+        if cause := next((cause for cause in groups if _follows_from(finding, cause)), None):
+            groups[cause].append(finding)
+        else:
+            groups[finding] = []
+    return tuple(replace(finding, consequences=tuple(groups[finding])) for finding in findings if finding in groups)
+
+
+def _follows_from(finding: Finding, cause: Finding) -> bool:
+    if cause.effect not in FAILING or finding.effect == VALID:
+        return False
+    if finding.kind == cause.kind:
+        return finding.check != cause.check and finding.subject in ("", cause.subject) and not finding.loss
+    # Stale reads beside lost writes have a remedy of their own only if the losses do not explain them.
+    has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
+    is_separate = has_remedy and (finding.question, finding.effect) == (REPLIES, INVALID)
+    return finding.kind in SYMPTOMS.get(cause.kind, ()) and not is_separate
