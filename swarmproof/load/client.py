@@ -227,7 +227,7 @@ class Client(BaseClient):
 
     # -- one request -----------------------------------------------------------------------------------------------
 
-    def perform(
+    def perform(  # noqa: PLR0917
         self,
         name: str,
         request: Any,

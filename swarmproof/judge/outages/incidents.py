@@ -58,7 +58,8 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
             found += _never_worked(name, line, demand) if name in subjects else ()
         else:
             cuts_s = [*faults_s, *(outage.first_s for outage in pooled)]
-            (pooled if name in pools else found).extend(_outages(name, line, whole or line, requests, demand, cuts_s))
+            outages = _outages(name, line, whole or line, requests, demand, cuts_s=cuts_s)
+            (pooled if name in pools else found).extend(outages)
             if name in subjects and not latency.evidence.is_connection_attempt(name):
                 gaps += [(name, gap) for gap in demand.gaps(line)]
         # Of many rare names, some end with a failure.
@@ -91,7 +92,7 @@ def is_witness(incident: Incident) -> bool:
 
 
 def _outages(
-    name: str, line: Availability, whole: Availability, requests: Requests, demand: Demand, cuts_s: Sequence[float]
+    name: str, line: Availability, whole: Availability, requests: Requests, demand: Demand, *, cuts_s: Sequence[float]
 ) -> Iterator[Incident]:
     """Yield the unexpected outages of one timeline."""
     latency, worked, bound_s = line.latency, line.good[0], requests.bound_s

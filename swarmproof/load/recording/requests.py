@@ -150,7 +150,7 @@ class Recording:
             self._tallies[name] = known
         return known
 
-    def succeeded(
+    def succeeded(  # noqa: PLR0917 - calls with keywords are slower
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int = 0, response: Any = None
     ) -> None:
         """A request that was answered as it should be."""
