@@ -34,7 +34,9 @@ def verdict_of(path: Path, simulation: Simulation, **options: Any) -> dict[str, 
 
 def cell(workload: str, behaviour: str, claim: str | None) -> Any:
     is_decided = claim in (None, *WORKLOADS[workload].decides)
-    return pytest.param(workload, behaviour, claim, marks=() if is_decided else pytest.mark.truth)
+    # Most cells have a claim of another workload, and differ little from one behaviour to the next.
+    job = pytest.mark.truth if behaviour in (store.HEALTHY, store.LOSES) else pytest.mark.extended
+    return pytest.param(workload, behaviour, claim, marks=() if is_decided else job)
 
 
 MATRIX = [cell(*one) for one in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS])]
