@@ -98,7 +98,7 @@ def field_of(whole: Any, name: str, kind: type) -> Any:
 
 
 def contradict(self: Any, rows: Any) -> Any:
-    return self._contradict(self.rows.searchsorted(list(rows)))
+    return self.conflict_at(self.rows.searchsorted(list(rows)))
 
 
 def check_lost_appends(history: Any) -> Any:

@@ -57,7 +57,7 @@ class Proof:
             self.open.status[place] = STATUS_INFO
         wanted = np.searchsorted(self.rows, [row for row in dict.fromkeys(candidates) if row != NONE]).tolist()
         shown = wanted
-        if not wanted or not self._contradict(wanted):
+        if not wanted or not self.conflict_at(wanted):
             shown = self._first_to_contradict()
             shown = [place for place in shown if place not in wanted] + [place for place in wanted if place in shown]
         shown = self._reduced(shown)
@@ -66,7 +66,7 @@ class Proof:
             shown = self._reduced(shown)
         return tuple(self.rows[sorted(shown, key=self.told.call.__getitem__)].tolist())
 
-    def _contradict(self, places: Ints | list[int]) -> bool:
+    def conflict_at(self, places: Ints | list[int]) -> bool:
         """Whether no order explains these rows, even if every other write took effect at any time or never."""
         shown = np.zeros(len(self.rows), np.bool_)
         shown[places] = True
@@ -82,9 +82,9 @@ class Proof:
         speaks = told.is_write | told.is_read | told.is_untold
         order = np.flatnonzero(speaks)
         order = order[np.argsort(told.call[order], kind="stable")]
-        if not self._contradict(order):
+        if not self.conflict_at(order):
             return []
-        count = bisect_left(range(len(order)), True, lo=1, key=lambda count: self._contradict(order[:count]))
+        count = bisect_left(range(len(order)), True, lo=1, key=lambda count: self.conflict_at(order[:count]))
         return [int(place) for place in order[:count]]
 
     def _reduced(self, shown: list[int]) -> list[int]:
@@ -94,7 +94,7 @@ class Proof:
             before, place = len(shown), 0
             while place < len(shown):
                 fewer = shown[:place] + shown[place + size :]
-                if fewer and self._left > 0 and self._contradict(fewer):
+                if fewer and self._left > 0 and self.conflict_at(fewer):
                     shown = fewer
                 else:
                     place += size

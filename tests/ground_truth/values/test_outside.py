@@ -118,7 +118,7 @@ def test_other_contents(has_ids):
 
 
 def test_the_requests_beyond_the_limit_are_counted(monkeypatch):
-    monkeypatch.setattr(untracked, "_FIRST_REQUESTS", 5)
+    monkeypatch.setattr(untracked, "FIRST_REQUESTS", 5)
     monkeypatch.setattr(untracked, "_BATCH", 1)
     assert check("POST /act/{ref}", ALL[:15], gone=ALL[:15]).verdict == "unknown"
     assert check("POST /act/{ref}", ALL, gone=SOME).evidence["lost"] == len(SOME)

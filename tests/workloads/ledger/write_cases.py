@@ -365,7 +365,7 @@ def frequent_requests(shop):
     from swarmproof.workloads.ledger.recording import untracked
 
     WATCHED.clear()
-    untracked._FIRST_REQUESTS, collector = 2, untracked.Untracked()
+    untracked.FIRST_REQUESTS, collector = 2, untracked.Untracked()
     subscribe(collector.on_attempt, Moment.BEGUN)
     for number in range(40):
         shop.send("", 200 if number % 9 else "close", to=f"/orders/{number}")

@@ -31,7 +31,7 @@ _BATCH: Final = 20
 _MAX_PENDING: Final = 1000
 #: A process examines the first requests of each kind and a sample of the rest, until it has so many words.
 _MAX_KINDS: Final = 200
-_FIRST_REQUESTS: Final = 2000
+FIRST_REQUESTS: Final = 2000
 _MAX_WORDS: Final = 500_000
 _MAX_TRAITS: Final = 12
 _NOT_APPLIED: Final = frozenset({307, 308, *range(400, 500)})
@@ -114,7 +114,7 @@ class Untracked:
         if SKIPPED.get(kind.key, MAX_SKIPPED) < MAX_SKIPPED:
             SKIPPED[kind.key] += 1
             return
-        if self._seen[kind] >= _FIRST_REQUESTS:
+        if self._seen[kind] >= FIRST_REQUESTS:
             self._omitted[kind.key] += SKIPPED.get(kind.key, 0)
             SKIPPED[kind.key] = 0
         self._pending.append((call, kind, [*vars(getcurrent()).get("written_refs", {}).values()]))
