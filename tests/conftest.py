@@ -26,6 +26,7 @@ import pytest
 from _pytest.faulthandler import fault_handler_stderr_fd_key
 from hypothesis import HealthCheck, settings
 
+from swarmproof.core.details import DETAILS_VARIABLE, ask_for_details
 from swarmproof.core.redaction.known import forget
 from swarmproof.records.tracking.call_log import LISTENERS
 from tests.support import components, jobs, performance, resume
@@ -61,6 +62,12 @@ LONGEST_FIRST = (
     "project/",
     "compat/",
 )
+
+
+@pytest.fixture
+def without_details(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The console output that users get by default."""
+    monkeypatch.delenv(DETAILS_VARIABLE)
 
 
 @pytest.fixture(autouse=True)
@@ -121,6 +128,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # Workers and the processes under test run with Python's defaults: PYTHONUNBUFFERED, for one, hides a missing flush.
     for name in [name for name in os.environ if name.startswith("PYTHON")]:
         del os.environ[name]
+    ask_for_details()  # many tests read the lines of single checks; see `without_details`
     performance.begin(config)
     resume.begin(config)
 

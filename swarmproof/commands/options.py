@@ -8,6 +8,9 @@ import typer
 RUNS = Path("runs")
 
 Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only results and errors.")]
+Details = Annotated[
+    bool, typer.Option("--details", help="Print every check, failure and fault; or set SWARMPROOF_DETAILS=1.")
+]
 Out = Annotated[Path, typer.Option("--out", metavar="DIR", help="Where to create run directories.")]
 Run = Annotated[
     Path | None, typer.Option("--run", metavar="RUN_DIR", help="The run to control; by default the newest.")

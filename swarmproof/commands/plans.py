@@ -11,6 +11,7 @@ from swarmproof.commands.options import (
     RUNS,
     Budget,
     Claims,
+    Details,
     Host,
     Kubernetes,
     Markdown,
@@ -104,6 +105,7 @@ def run(
         bool, typer.Option("--keep-data", help="Leave the run's data in an existing cluster.")
     ] = False,
     only_summary: Annotated[bool, typer.Option("--only-summary", help="Do not print progress.")] = False,
+    details: Details = False,
     out: Out = RUNS,
     markdown: Markdown = None,
     private_logs: PrivateLogs = False,

@@ -5,7 +5,8 @@ from typing import Annotated
 
 import typer
 
-from swarmproof.commands.options import Markdown, Quiet, say
+from swarmproof.commands.options import Details, Markdown, Quiet, say
+from swarmproof.core.details import ask_for_details
 
 
 def check(
@@ -28,6 +29,7 @@ def check(
         typer.Option(metavar="CLAIM", help="Consistency model to check: sequential, 'snapshot isolation' ..."),
     ] = None,
     no_store: Annotated[bool, typer.Option("--no-store", help="Leave the run's verdict.json as it is.")] = False,
+    details: Details = False,
 ) -> None:
     """Check a stored run or a history file.
 
@@ -43,6 +45,8 @@ def check(
     claim = next((one for one in known_claims() if claims is not None and one == claims.replace("-", " ")), None)
     if claim is None and claims is not None:
         raise typer.BadParameter(f"{claims!r} must be one of: {', '.join(known_claims())}", param_hint="--claims")
+    if details:
+        ask_for_details()
     printer = Printer(quiet=quiet)
     with progress_bar([path], printer):
         code = check_path(
@@ -64,6 +68,7 @@ def report(
     exports: Annotated[
         bool, typer.Option("--exports", help="Also write latency.hlog, requests.csv and requests.json.")
     ] = False,
+    details: Details = False,
 ) -> None:
     """Rebuild a run's report.html and junit.xml and print its result. For several runs, show the trend.
 
@@ -75,6 +80,8 @@ def report(
     from swarmproof.report.text.printer import Printer
     from swarmproof.report.text.progress_bar import progress_bar
 
+    if details:
+        ask_for_details()
     printer = Printer()
     with progress_bar(run_dirs, printer):
         report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)

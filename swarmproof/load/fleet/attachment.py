@@ -16,6 +16,7 @@ import gevent
 from locust import events
 from locust.runners import WorkerRunner
 
+from swarmproof.core.details import ask_for_details
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
@@ -29,13 +30,14 @@ from swarmproof.load.fleet.processes.master import Commander
 from swarmproof.load.fleet.processes.worker import Worker
 from swarmproof.load.fleet.recording import name_limit
 from swarmproof.load.fleet.recording.redacted_output import redact_locust_output
+from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.startup.idle_options import refuse_idle_options
 from swarmproof.load.locust_adapter.default_options import remember_default_options
 from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
-from swarmproof.load.own_options import add_own_options
+from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 
@@ -53,6 +55,12 @@ def _add_options(parser: Any) -> None:
         env_var="SWARMPROOF_RUN_DIR",
         include_in_web_ui=False,  # the form must not choose where files are written
     )
+    parser.add_argument(
+        "--details",
+        action="store_true",
+        help="print every check, failure and traceback before the answers (or set SWARMPROOF_DETAILS=1)",
+        include_in_web_ui=False,
+    )
     busy_poll.add_options(parser)
     thresholds.add_options(parser)
     tolerances.add_options(parser)
@@ -69,6 +77,9 @@ def _on_init(environment: Any, **_: Any) -> None:
     for stream in sys.stderr, stream_of(environment.parsed_options):
         atexit.register(flush_or_drop, stream)  # the exit code is the verdict, also if nobody reads the messages
     is_worker = isinstance(environment.runner, WorkerRunner)
+    if own_option(environment.parsed_options, "details"):
+        ask_for_details()
+    repeated_tracebacks.watch(environment, is_worker=is_worker)
     extension = Worker(environment) if is_worker else Commander(environment)
     environment.swarmproof = extension
     if needs_records(environment):

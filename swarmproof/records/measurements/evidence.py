@@ -35,6 +35,8 @@ REDIRECTED: Final = "redirected"
 #: The keys of `Evidence.activity`.
 USERS_STARTED: Final = "users started"
 USERS_ENDED: Final = "users ended"
+#: Those that an exception ended.
+USERS_DIED: Final = "users died"
 CONNECTS: Final = "connects"
 #: Those of them that only gave a datagram socket its address.
 DATAGRAM_CONNECTS: Final = "datagram connects"
@@ -49,7 +51,7 @@ _OF_TASKS: Final = (TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US, LAT
 #: Users that have had no request since the previous second, and those of them that are known to sleep.
 USERS_QUIET: Final = "users quiet"
 USERS_ASLEEP: Final = "users asleep"
-_OF_USERS: Final = (USERS_STARTED, USERS_ENDED, USERS_QUIET, USERS_ASLEEP)
+_OF_USERS: Final = (USERS_STARTED, USERS_ENDED, USERS_DIED, USERS_QUIET, USERS_ASLEEP)
 _ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, CONNECTS, DATAGRAM_CONNECTS)
 
 #: A user that has waited for less when it is stopped does not count as blocked.

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from pydantic import TypeAdapter
 
+from swarmproof.core.details import ask_for_details
 from swarmproof.core.redaction import redact
 from swarmproof.faults.scheduling.schedule import FaultMistake
 from swarmproof.load.fleet.startup.launch import Launch
@@ -59,6 +60,8 @@ def run_in_process(
 
     `launch` and `session` are fields of Launch and RunRequest. `opened` is `open_plan(plan)`, if the caller has it.
     """
+    if options.get("details"):
+        ask_for_details()
     name, checked, text, beside = for_host(plan, opened or open_plan(plan), options.get("host"))
     overrides = Overrides._make(map(options.get, Overrides._fields))
     if options.get("keep_data"):

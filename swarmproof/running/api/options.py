@@ -38,6 +38,7 @@ class RunOptions(TypedDict, total=False):
     keep_data: bool | None
     private_logs: bool | None
     only_summary: bool | None
+    details: bool | None
     out: str | os.PathLike[str] | None
     markdown: str | os.PathLike[str] | None
 

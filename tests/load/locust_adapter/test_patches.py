@@ -17,7 +17,7 @@ WRAPPED = {
     "configargparse.DefaultConfigFileParser": "parse",
     "configargparse": "already_on_command_line",
     "gevent._socket3.socket": "connect connect_ex recv recv_into send sendmsg",
-    "gevent.hub.Hub": "handle_error",
+    "gevent.hub.Hub": "handle_error print_exception",
     "gevent.ssl.SSLSocket": "read send write",
     "gevent.subprocess.Popen": "__init__",
     "geventhttpclient.client.HTTPClient": "request",

@@ -17,6 +17,7 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
+from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.recording.script_exceptions import (
     is_ours,
     is_users,
@@ -34,7 +35,9 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_greenlets,
     watch_threads,
 )
-from swarmproof.records.measurements.evidence import Evidence, Place
+from swarmproof.load.locust_adapter.users import runs_user
+from swarmproof.records.measurements.evidence import USERS_DIED, Evidence, Place
+from swarmproof.records.recorder import recorder
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
 _MAX_PENDING: Final = 2_000
@@ -82,12 +85,14 @@ class BackgroundErrors:
         self.on_exit: Callable[[SystemExit], bool] = lambda _: False
 
     def watch(self) -> None:
-        """Install the hooks, once. They leave the usual tracebacks and exit codes alone."""
+        """Install the hooks, once. They leave the exit codes alone."""
         if self._hub is None:
             self._hub = gevent.get_hub()
             watch_greenlets(self.add, lambda error, tb: _has_frame(tb, is_users) and self.on_exit(error))
             # A library's finalizer says nothing about the test.
-            watch_threads(self.add, lambda tb: _has_frame(tb, is_users) or _has_frame(tb, is_ours))
+            watch_threads(
+                self.add, lambda tb: _has_frame(tb, is_users) or _has_frame(tb, is_ours), repeated_tracebacks.is_shown
+            )
             watch_futures(self.add, _note_fetched)
             watch_asyncio(self.add)
 
@@ -95,6 +100,8 @@ class BackgroundErrors:
         """Note an exception that has ended something. Without `holder`, it cannot be fetched."""
         if not isinstance(error, Exception | gevent.Timeout) or isinstance(error, ENDINGS):
             return
+        if runs_user(holder) and not isinstance(error.__context__, ENDINGS):  # else its `on_stop` has failed
+            recorder.evidence.count_activity(USERS_DIED, 1)
         try:
             held: Callable[[], Any] = weakref.ref(holder)
         except TypeError:  # None; or a job of gevent's thread pool, whose result is not at hand

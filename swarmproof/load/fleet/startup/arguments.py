@@ -65,7 +65,7 @@ REFUSED: Final = {
 #: If a locustfile defines one of these, it gets it even without -f.
 SCRIPT_FIRST: Final = frozenset({"--rate", "--arrivals", "--threshold"})
 #: And these even with a plan: released scripts may have used the names.
-ALWAYS_SCRIPT_FIRST: Final = frozenset({"--repeat", "--for", "--max-disk", "--kubernetes"})
+ALWAYS_SCRIPT_FIRST: Final = frozenset({"--repeat", "--for", "--max-disk", "--kubernetes", "--details"})
 
 
 @dataclass

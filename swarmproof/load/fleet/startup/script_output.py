@@ -16,6 +16,8 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.startup import wrap_logging_setup
 
 MARK: Final = "script  "
+#: The name of the log handler whose lines are marked.
+SCRIPT_HANDLER: Final = "swarmproof.script"
 _HOST_MARK: Final = "host  "
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
@@ -63,6 +65,7 @@ def marking_script_output() -> Iterator[None]:
             setup_logging(*arguments)
         for console in [handler for handler in logging.root.handlers if handler.name == "console"]:
             marked = logging.StreamHandler(err)
+            marked.name = SCRIPT_HANDLER
             marked.setFormatter(console.formatter)
             marked.addFilter(is_scripts)
             console.addFilter(lambda record: not is_scripts(record))

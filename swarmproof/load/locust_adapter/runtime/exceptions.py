@@ -1,5 +1,6 @@
 """Reports the exceptions that end greenlets, threads, futures and asyncio tasks. Call each function once."""
 
+import functools
 import logging
 import sys
 import threading
@@ -15,6 +16,8 @@ from swarmproof.load.locust_adapter.patches import Function, around, wrap
 
 #: Takes the exception and, if the script can still fetch it, what holds it.
 Report = Callable[..., None]
+#: Decides whether a traceback is printed.
+IsShown = Callable[[BaseException | None, TracebackType | None], bool]
 
 
 def watch_greenlets(report: Report, defers_exit: Callable[[SystemExit, TracebackType | None], bool]) -> None:
@@ -30,13 +33,23 @@ def watch_greenlets(report: Report, defers_exit: Callable[[SystemExit, Traceback
         original(hub, context, *raised)
 
 
-def watch_threads(report: Report, matters: Callable[[TracebackType | None], bool]) -> None:
+@functools.cache
+def filter_greenlet_tracebacks(is_shown: IsShown) -> None:
+    @around(Hub, "print_exception")
+    def print_if_shown(original: Function, hub: Any, context: Any, *raised: Any) -> None:
+        _, error, trace = raised
+        if not isinstance(error, BaseException) or is_shown(error, trace):
+            original(hub, context, *raised)
+
+
+def watch_threads(report: Report, matters: Callable[[TracebackType | None], bool], is_shown: IsShown) -> None:
     """`matters` selects among the exceptions of finalizers, and of threads that `_thread` started."""
 
     @around(threading, "excepthook")
     def on_thread(original: Function, arguments: Any) -> None:
         report(arguments.exc_value)
-        original(arguments)
+        if isinstance(arguments.exc_value, SystemExit) or is_shown(arguments.exc_value, arguments.exc_traceback):
+            original(arguments)
 
     @around(sys, "unraisablehook")
     def on_unraisable(original: Function, arguments: Any) -> None:
