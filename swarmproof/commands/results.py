@@ -68,6 +68,7 @@ def report(
     exports: Annotated[
         bool, typer.Option("--exports", help="Also write latency.hlog, requests.csv and requests.json.")
     ] = False,
+    *,
     details: Details = False,
 ) -> None:
     """Rebuild a run's report.html and junit.xml and print its result. For several runs, show the trend.

@@ -11,6 +11,7 @@ from typing import Any, Final, TypeVar
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.verdict import Verdict
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.measurements.breakers import Breakers, read_breakers
 from swarmproof.records.measurements.latency import FAILED, LatencyStore
@@ -78,6 +79,15 @@ class Contents:
     #: By the name of each damaged record file, what is wrong with it.
     damage: dict[str, str] = field(default_factory=dict)
     is_unfinished: bool = field(default=False, init=False)
+    #: Those of `notes` that the verdict's findings do not repeat.
+    unjudged_notes: list[str] = field(default_factory=list, init=False)
+    #: Kept by `topics.clients`, because it takes passes over all latencies and every output asks for it.
+    response_times: str | None = field(default=None, init=False)
+
+    def use_verdict(self, verdict: Verdict) -> None:
+        """Show this verdict in place of the stored one."""
+        self.verdict = _redacted(VERDICT_JSON, verdict.to_json())
+        self.counterexample = _redacted(COUNTEREXAMPLE_JSON, verdict.counterexample)
 
     @property
     def stored(self) -> StoredVerdict:
@@ -159,16 +169,21 @@ class Contents:
         return [check.to_json() for check in self.stored.checks]
 
 
-def read_contents(run: RunDirectory) -> Contents:
-    """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format."""
+def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents:
+    """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format.
+
+    `verdict` takes the place of the stored one.
+    """
     check_run_formats(run)
     run, info = open_salvaged(run)
     contents = Contents(run, damage=run.damage)
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
-    contents.verdict = _read_object(
-        contents, VERDICT_JSON, f"the run has not been judged yet; run `swarmproof check {run.path}`"
-    )
-    contents.counterexample = _read_object(contents, COUNTEREXAMPLE_JSON, "") or None
+    if verdict is None:
+        missing = f"the run has not been judged yet; run `swarmproof check {run.path}`"
+        contents.verdict = _read_object(contents, VERDICT_JSON, missing)
+        contents.counterexample = _read_object(contents, COUNTEREXAMPLE_JSON, "") or None
+    else:
+        contents.use_verdict(verdict)
 
     contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
     _end_exited_instances(contents)
@@ -185,8 +200,9 @@ def read_contents(run: RunDirectory) -> Contents:
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
     contents.services = _read(contents, "resource samples", lambda: _read_services(contents), {})
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
-    if contents.verdict:
+    if contents.verdict and verdict is None:
         _renew_verdict(contents, run, info)
+    contents.unjudged_notes = list(contents.notes)
     contents.notes += [text for name, text in contents.damage.items() if name != RUN_JSON]  # that has its note
     contents.notes += [f"harness error: {text}" for text in contents.info.harness_problems]
     if damaged := contents.info.damaged:
@@ -219,8 +235,7 @@ def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo) -> None:
             contents.verdict, contents.counterexample = {}, None
             contents.notes.append(f"the stored verdict no longer applies, and the run cannot be checked: {error}")
         return
-    contents.verdict = _redacted(VERDICT_JSON, verdict.to_json())
-    contents.counterexample = _redacted(COUNTEREXAMPLE_JSON, verdict.counterexample)
+    contents.use_verdict(verdict)
 
 
 def _read(contents: Contents, what: str, read: Callable[[], T], nothing: T) -> T:

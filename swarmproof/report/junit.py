@@ -1,9 +1,11 @@
 """junit.xml: one test case per check. Names are stable across runs, because CI servers track cases by name."""
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
+from swarmproof.judge.questions import FAILING, Finding
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.stored_verdict import StoredCheck, by_name
@@ -38,21 +40,30 @@ def render_junit(contents: Contents) -> str:
     if (locust := result.locust) is not None:
         verdict = "invalid" if locust.code else "valid"
         checks.insert(0, StoredCheck(name="requests", verdict=verdict, reason=locust.reason))
-    limits = [each for check in checks for each in _with_limits(check)]
-    return _render_suite(contents.scenario, limits, _reasons(contents), _seconds(contents))
+    findings = (
+        [found for answer in result.decision.answers.values() for found in answer.findings] if result.decision else []
+    )
+    cases = [(case, _next_steps(check, findings)) for check in checks for case in _with_limits(check)]
+    return _render_suite(contents.scenario, cases, _reasons(contents), _seconds(contents))
+
+
+def _next_steps(check: StoredCheck, findings: Sequence[Finding]) -> list[str]:
+    name = "" if check.name in ("harness", "verdict") else check.name  # their findings belong to no check
+    return list(dict.fromkeys(found.next_step for found in findings if found.check == name and found.effect in FAILING))
 
 
 def render_single_case(name: str, verdict: str, reason: str) -> str:
     """Return JUnit XML with one test case, for a result that is not that of one run."""
-    return _render_suite(name, [StoredCheck(name="verdict", verdict=verdict, reason=reason)], "", 0.0)
+    return _render_suite(name, [(StoredCheck(name="verdict", verdict=verdict, reason=reason), [])], "", 0.0)
 
 
 def _error(name: str, reason: str) -> StoredCheck:
     return StoredCheck(name=name, verdict="unknown", reason=reason)
 
 
-def _render_suite(scenario: str, checks: list[StoredCheck], reasons: str, seconds: float) -> str:
-    cases = [_case(scenario, name, check, reasons) for name, check in by_name(checks).items()]
+def _render_suite(scenario: str, checks: list[tuple[StoredCheck, list[str]]], reasons: str, seconds: float) -> str:
+    names = by_name([check for check, _ in checks])
+    cases = [_case(scenario, name, *entry, reasons) for name, entry in zip(names, checks, strict=True)]
     suite = ElementTree.Element(
         "testsuite",
         name=_clean(f"swarmproof {scenario}"),
@@ -84,19 +95,17 @@ def _with_limits(check: StoredCheck) -> list[StoredCheck]:
     return limits
 
 
-def _case(scenario: str, name: str, check: StoredCheck, reasons: str) -> ElementTree.Element:
+def _case(scenario: str, name: str, check: StoredCheck, next_steps: list[str], reasons: str) -> ElementTree.Element:
     verdict, reason = check.verdict, check.reason
     case = ElementTree.Element("testcase", classname=_clean(f"swarmproof.{scenario}"), name=_clean(name), time="0")
     tag = _TAGS.get(verdict)
     if tag:
         said = f"not claimed: {reason}" if verdict == "not claimed" else reason
         outcome = ElementTree.SubElement(case, tag, message=_clean(said))
-        if check.counterexample:
-            outcome.text = _clean(check.counterexample.sentence)
-        elif (race := race_of(check)) and race.waiver:
-            outcome.text = _clean("\n".join(finding_lines(race)))
-        elif tag != "skipped":
-            outcome.text = reasons
+        if tag != "skipped":  # GitLab shows this text, and ignores the message
+            proof = finding_lines(race)[1:] if (race := race_of(check)) else [check.counterexample.sentence]
+            lines = [reason, *proof, *(f"next: {step}" for step in next_steps), "" if any(proof) else reasons]
+            outcome.text = _clean("\n".join(filter(None, lines)))
     else:
         ElementTree.SubElement(case, "system-out").text = _clean(reason)
     return case

@@ -14,38 +14,39 @@ from swarmproof.report.comparison.comparing import HONESTY, Comparison
 from swarmproof.report.comparison.gate import FAILED, UNKNOWN, Outcome
 from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
-from swarmproof.report.text.console import report_lines
+from swarmproof.report.summary import summary_of
+from swarmproof.report.text.closing import summary_lines
+from swarmproof.report.text.console import detail_lines
 from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, finding_lines, races_of
 from swarmproof.report.topics.table import COLUMNS, cells
+from swarmproof.report.wording import encodable
 
 #: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
 MOST_OPERATIONS: Final = 40
 
 
 def run_markdown(contents: Contents) -> str:
-    """The end of a run: its verdict, its table, and the lines that a terminal shows below it."""
+    """The end of a run: its answers, its tables, and the lines of `--details`."""
     summaries = sorted(
         (contents.latency.summary(name) for name in contents.latency.operations()), key=lambda one: -one.count
     )
     rows = [cells(one) for one in summaries[:MOST_OPERATIONS]]
     if len(summaries) > 1:
         rows.append(cells(contents.latency.summary()))
-    texts = [text for _, text in report_lines(contents, with_races=False, with_metrics=False)]
     metrics = selected(contents.latency.metrics)
-    # Their table stands above already, up to the first empty line.
-    below = texts[texts.index("") + 1 :] if summaries and "" in texts else texts
     parts = [
         f"### {inline(contents.title)}: {inline(contents.result.headline)}",
+        fenced(encodable(text) for _, text in summary_lines(summary_of(contents), is_complete=True)),
         table(COLUMNS, rows),
         _left_out(len(summaries)),
         table(*metric_table(metrics)),
         left_out(contents.latency.metrics, metrics),
         table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
         table(EDIT_COLUMNS, edit_rows(contents.stored)),
-        fenced(below),
+        fenced(text for _, text in detail_lines(contents, with_races=False)),
         *_races(races_of(contents.stored)),
     ]
     return _joined(parts)

@@ -1,5 +1,6 @@
 """How numbers are written wherever people read them: durations, counts, one second and two seconds."""
 
+import math
 import time
 from collections.abc import Iterable
 
@@ -20,6 +21,17 @@ def duration(time_us: float, gap: str = "") -> str:
 def in_words(seconds: float) -> str:
     """`1.84 ms`, for a sentence."""
     return duration(seconds * 1e6, " ")
+
+
+def roughly(seconds: float) -> str:
+    """Two digits, or a whole number: `0.84 ms`, `64 ms`, `241 ms`, `5.2 s`."""
+    value, unit = (seconds * 1000, "ms") if seconds < 0.9995 else (seconds, "s")
+    return f"{value:.{2 if value < 0.995 else 1 if value < 9.95 else 0}f} {unit}"
+
+
+def at_most(seconds: float) -> str:
+    """An upper bound, rounded up to a tenth: `5.4 s`."""
+    return f"{math.ceil(round(seconds * 10, 3)) / 10 if math.isfinite(seconds * 10) else seconds:.1f} s"
 
 
 def times_of(summary: Summary, times_us: Iterable[float]) -> list[str]:

@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from swarmproof.core.details import wants_details
 from swarmproof.judge import Verdict, judge
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
@@ -21,8 +22,16 @@ from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
-from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
-from swarmproof.report.text.lines import because_lines, check_lines, closing_lines, explanation_lines, race_lines
+from swarmproof.report.stored_verdict import StoredVerdict
+from swarmproof.report.text.console import answer_lines, print_lines
+from swarmproof.report.text.lines import (
+    because_lines,
+    check_lines,
+    explanation_lines,
+    failed_lines,
+    race_lines,
+    result_lines,
+)
 from swarmproof.report.text.printer import Printer
 
 EXPORT_NAME = "history.jsonl"
@@ -105,25 +114,38 @@ def check_path(
     if as_json:
         print(json.dumps(verdict.to_json(), indent=1))
     else:
-        show_verdict(verdict, printer)
+        contents = read_contents(run, verdict) if path.is_dir() else _of_history(verdict)
+        _show(verdict, contents, printer, with_report=path.is_dir() and not claims)
     for sentence in warnings:
         printer.warn(sentence)
     return verdict.exit_code
 
 
 def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = ()) -> None:
-    """Print each check with its reason, then the counterexample and the closing lines."""
-    found, example = StoredVerdict.from_json(verdict.to_json()), Counterexample.from_json(verdict.counterexample or {})
+    """Print the answers of a verdict whose run is not at hand."""
+    _show(verdict, _of_history(verdict, problems), printer, with_report=False)
+
+
+def _of_history(verdict: Verdict, problems: Sequence[str] = ()) -> Contents:
+    contents = Contents(RunDirectory(Path()), problems=list(problems))
+    contents.use_verdict(verdict)
+    return contents
+
+
+def _show(verdict: Verdict, contents: Contents, printer: Printer, *, with_report: bool) -> None:
     if verdict.taken_for:
         printer.say(f"detected as {verdict.taken_for}")
-    for _, text in check_lines(found, label=False):
-        printer.say(text)
-    for _, text in [*explanation_lines(found), *because_lines(example), *race_lines(found)]:
-        printer.evidence(text)
-    for problem in verdict.harness_problems:
-        printer.error(problem)
-    for _, text in closing_lines(result_of(found, problems)):
-        printer.result(text)
+    if wants_details():
+        found = StoredVerdict.from_json(verdict.to_json())
+        for _, text in check_lines(found, label=False):
+            printer.say(text)
+        for _, text in [*explanation_lines(found), *because_lines(contents.example), *race_lines(found)]:
+            printer.evidence(text)
+        for problem in verdict.harness_problems:
+            printer.error(problem)
+        for _, text in [*failed_lines(contents.failures), *result_lines(contents.result), ("", "")]:
+            printer.result(text)
+    print_lines(answer_lines(contents, with_report=with_report), printer.out)
 
 
 def export(path: Path, output: Path | None) -> tuple[int, Path | None]:

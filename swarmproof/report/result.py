@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.core.listing import first_clause
 from swarmproof.judge.answers import Decision
 from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import INVALID, UNKNOWN
@@ -55,7 +54,7 @@ class Result:
     @property
     def short_reason(self) -> str:
         """What is shown beside the headline where there is only one line."""
-        return first_clause(self.reason)
+        return self.decision.reason if self.decision else self.reason
 
     @property
     def observed(self) -> list[str]:

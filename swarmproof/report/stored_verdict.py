@@ -6,6 +6,7 @@ The files may be of any release, or damaged: a value that is missing or has the 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, distinct_names
 from swarmproof.records.storage.json_record import EMPTY, JsonRecord
 
@@ -112,6 +113,7 @@ class WriteMark(JsonRecord):
 
     kind: str = ""
     at_s: float = 0.0
+    acknowledged_s: float | None = None
     ref: str = ""
     count: int = 1
 
@@ -195,8 +197,10 @@ class OtherEvidence(JsonRecord):
     invariant: str | None = None
     requests: Sequence[NameRecovery] = ()
     lost_writes: int = 0
-    #: When the first and the last of the lost writes were acknowledged, in seconds from the start of the load.
-    lost_acknowledged_s: tuple[float, float] | None = None
+    lost_at_least: bool = False
+    acknowledged_writes: int | None = None
+    duplicated_writes: int = 0
+    recovery: RecoveryTime = RecoveryTime()
 
 
 class StoredCheck(JsonRecord):

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,7 +18,7 @@ from swarmproof.report.conclusion import judge_and_publish
 from swarmproof.report.contents import Contents
 from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import LimitResult, StoredCheck, StoredVerdict
-from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, labelled, threshold_lines
+from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, labelled, result_lines, threshold_lines
 from swarmproof.report.text.printer import Printer
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -69,6 +70,12 @@ def threshold_verdict(result: Mapping[str, Any]) -> str:
 def verdict_line(verdict: Mapping[str, Any], *, why: bool) -> Line:
     result = result_of(StoredVerdict.from_json(verdict))
     return _headline(result, result.reason if why else "")
+
+
+def closing_lines(result: Result, clients: str = "") -> list[Line]:
+    seen = [("", labelled("clients", clients))] if clients else []
+    _, *caveats = result_lines(replace(result, reason=""))
+    return [_headline(result, result.short_reason), *seen, ("", labelled("lost", result.lost)), *caveats]
 
 
 def _headline(result: Result, reason: str) -> Line:

@@ -81,7 +81,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.fleet.extension": {"logger": "load.fleet.attachment"},
     "load.fleet.conclusion.verdict": {"read_and_judge": "compat.aliases.conclusions"},
     "report.result": _in("compat.aliases.conclusions", "threshold_verdict"),
-    "report.text.lines": _in("compat.aliases.conclusions", "verdict_line"),
+    "report.text.lines": _in("compat.aliases.conclusions", "closing_lines verdict_line"),
     "report.outcome": _in("compat.aliases.conclusions", "judge_and_report report_run"),
     "load.fleet.conclusion.summary": {"format_duration": "report.numbers:duration"},
     "load.fleet.recording.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},

@@ -42,9 +42,9 @@ def was_told_to_stop(greenlet: Any) -> bool:
 
 
 def runs_user(greenlet: Any) -> bool:
-    """Whether this is the greenlet of a user that nobody has told to stop."""
+    """Whether this is the greenlet of a user."""
     user = next(iter(getattr(greenlet, "args", ())), None)
-    return isinstance(user, User) and user.greenlet is greenlet and not was_told_to_stop(greenlet)
+    return isinstance(user, User) and user.greenlet is greenlet
 
 
 def wait_interruptibly(user: Any, source: Any) -> Any:

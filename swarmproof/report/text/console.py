@@ -5,15 +5,16 @@ import sys
 from rich.console import Console
 from rich.text import Text
 
+from swarmproof.core.details import wants_details
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.summary import summary_of
+from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.lines import (
-    LABEL,
     Line,
     because_lines,
     check_lines,
-    closing_lines,
     explanation_lines,
     failed_lines,
     labelled,
@@ -21,6 +22,7 @@ from swarmproof.report.text.lines import (
     outage_lines,
     race_lines,
     reply_lines,
+    result_lines,
     threshold_lines,
 )
 from swarmproof.report.text.terminal import printable
@@ -31,12 +33,6 @@ from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.report.topics.table import names_with_total, table_lines
 from swarmproof.report.wording import encodable, fault_summary
 
-#: What stands before lines that are not of the table.
-_LABELS = frozenset(
-    {"verdict", "failed", "fault", "deploy", "breaker", "report"}
-    | {"because", "detail", "clients", "lost", "note", "reply"}
-)
-
 
 def render_report(run: RunDirectory) -> str:
     """The whole end of a run as plain text, without a final newline."""
@@ -45,8 +41,11 @@ def render_report(run: RunDirectory) -> str:
 
 def print_report(run: RunDirectory, console: Console | None = None, contents: Contents | None = None) -> None:
     """Print it; with colour on a terminal, as clean lines otherwise."""
-    console = console or Console(file=sys.stdout, highlight=False)
-    for style, text in report_lines(contents or read_contents(run)):
+    print_lines(report_lines(contents or read_contents(run)), console or Console(file=sys.stdout, highlight=False))
+
+
+def print_lines(lines: list[Line], console: Console) -> None:
+    for style, text in lines:
         if console.is_terminal:
             console.print(_coloured(style, text), soft_wrap=True)
         else:
@@ -63,14 +62,26 @@ def _writable(text: str, encoding: str) -> str:
 
 
 def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
+    """The tables, the details if they are wanted, and the summary."""
     summaries = [contents.latency.summary(name) for name in names_with_total(contents.latency)]
-    lines: list[Line] = [("", text) for text in table_lines(summaries)]
-    if lines:
-        lines[0] = "bold", lines[0][1]
-        lines.append(("", ""))
-    if with_metrics and (metrics := metric_lines(contents.latency.metrics)):
-        lines += [("bold", metrics[0]), *(("", text) for text in metrics[1:]), ("", "")]
-    lines += failed_lines(contents.failures)
+    lines: list[Line] = []
+    for table in filter(None, [metric_lines(contents.latency.metrics) if with_metrics else [], table_lines(summaries)]):
+        lines += [("bold", table[0]), *(("", text) for text in table[1:]), ("", "")]
+    if wants_details():
+        lines += [*detail_lines(contents, with_races=with_races), ("", "")]
+    return _printable(lines) + answer_lines(contents)
+
+
+def answer_lines(contents: Contents, *, with_report: bool = True) -> list[Line]:
+    """The lines from the remarks to the path of the report."""
+    page = contents.run.file(REPORT_HTML)
+    report = str(page) if page.exists() else f"not written; see `swarmproof report {contents.run.path}`"
+    return _printable(summary_lines(summary_of(contents), report if with_report else "", is_complete=wants_details()))
+
+
+def detail_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:
+    """Every failure, fault, ledger, threshold and check."""
+    lines = failed_lines(contents.failures)
     lines += [line for fault in contents.faults for line in _fault(contents, fault)]
     lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
@@ -79,9 +90,10 @@ def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: b
     lines += reply_lines(contents.violations)
     lines += threshold_lines(contents.stored.check("thresholds"))
     lines += [("dim", labelled("note", note)) for note in contents.notes]
-    lines += _verdict(contents, with_races=with_races)
-    if contents.run.file(REPORT_HTML).exists():
-        lines.append(("", labelled("report", str(contents.run.file(REPORT_HTML)))))
+    return _printable(lines + _verdict(contents, with_races=with_races))
+
+
+def _printable(lines: list[Line]) -> list[Line]:
     return [(style, printable(encodable(text))) for style, text in lines]
 
 
@@ -92,7 +104,7 @@ def _fault(contents: Contents, fault: FaultRecord) -> list[Line]:
 
 
 def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:
-    """The checks, the counterexample, and the closing block."""
+    """The checks, the counterexample, and the totals."""
     result = contents.result
     if result.exit_code is None:
         return []
@@ -105,13 +117,13 @@ def _verdict(contents: Contents, *, with_races: bool) -> list[Line]:
         lines += because_lines(contents.example)
     if with_races:
         lines += race_lines(contents.stored)
-    return [*lines, ("", ""), *closing_lines(result, contents.clients_saw)]
+    return [*lines, *result_lines(result, contents.clients_saw)]
 
 
 def _coloured(style: str, text: str) -> Text:
     """The line in its style; of a verdict line only the verdict itself is coloured."""
-    label, rest = text[:LABEL], text[LABEL:]
-    if label.strip() in _LABELS:
+    label, _, rest = text.partition(" ")
+    if label == "verdict":
         word, gap, tail = rest.partition("   ")
-        return Text.assemble((label, "dim"), (word, style), gap, tail)
+        return Text.assemble("verdict ", (word, style), gap, tail)
     return Text(text, style=style)

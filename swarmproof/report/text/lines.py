@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from swarmproof.core.listing import and_more
 from swarmproof.judge.outages.recovery import recovery_lines
 from swarmproof.report.numbers import count
 from swarmproof.report.result import Result
@@ -25,7 +24,6 @@ STYLE_OF_VERDICT: Final = {
     "missed": "bold yellow",
 }
 
-_OBSERVED_LINES: Final = 8
 _THRESHOLD: Final = {"valid": "passed", "missed": "MISSED", "unknown": "UNKNOWN"}
 
 #: What reading figures may raise that somebody else wrote.
@@ -82,20 +80,13 @@ def threshold_lines(check: StoredCheck) -> list[Line]:
     return found
 
 
-def _headline(result: Result, reason: str) -> Line:
-    return STYLE_OF_VERDICT.get(result.colour, ""), labelled("verdict", f"{result.headline}   {reason}".rstrip())
-
-
-def closing_lines(result: Result, clients: str = "") -> list[Line]:
-    """The block that ends a run, one fact a line. The checks above it have the other reasons."""
-    observed = result.observed
-    if len(observed) > _OBSERVED_LINES:
-        observed[_OBSERVED_LINES - 1 :] = [and_more(len(observed) - _OBSERVED_LINES + 1, after="; see the report")]
+def result_lines(result: Result, clients: str = "") -> list[Line]:
+    """For `--details`: the totals, and all that the summary only counts."""
     return [
-        _headline(result, result.short_reason),
-        *([("", labelled("clients", clients))] if clients else []),
-        ("", labelled("lost", result.lost)),
-        *[("yellow", labelled("observed", text)) for text in observed],
+        *([("", labelled("reasons", result.reason))] if result.reason else []),
+        *([("", labelled("requests", clients))] if clients else []),
+        ("", labelled("losses", result.lost)),
+        *[("yellow", labelled("observed", text)) for text in result.observed],
         *[("yellow", labelled("left behind", text)) for text in result.left_behind],
         *[("yellow", labelled("not checked", text)) for text in result.not_checked],
         *([("yellow", labelled("exit", result.exit_note))] if result.exit_note else []),

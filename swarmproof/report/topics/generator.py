@@ -16,7 +16,7 @@ def generator_lines(load: dict[str, Any]) -> list[str]:
     info = LoadInfo.from_json(load)
     if info.damaged:
         return ["the load generator's statistics cannot be read"]
-    lines = [_early_end(info), _own_delay(info), _busy_seconds(info), arrivals_text(load), clock_text(load)]
+    lines = [_early_end(info), _own_delay(info), busy_seconds_text(info), arrivals_text(load), clock_text(load)]
     if info.kernel_times is False:
         lines.append("--receive-times kernel is unavailable, so response times end when the generator read the reply")
     lines.append(unanswered_text(info.unanswered.to_json()))
@@ -51,7 +51,7 @@ def _worst(max_s: float | None) -> str:
     return f" (worst: {in_words(max_s)})" if max_s is not None else ""
 
 
-def _busy_seconds(load: LoadInfo) -> str:
+def busy_seconds_text(load: LoadInfo) -> str:
     """Name the seconds in which the generator was later than the inaccuracy of timers explains."""
     lagged, start_ns = load.lagged_seconds, load.start_ns
     if not lagged:

@@ -20,9 +20,11 @@ from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.contents import Contents
 from swarmproof.report.pages.outage_section import unplanned_outages
 from swarmproof.report.stored_verdict import by_name
+from swarmproof.report.summary import summary_of
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.ledgers import ledgers_of
 from swarmproof.running.api.result import (
+    AnswerResult,
     CheckResult,
     LedgerResult,
     MetricStats,
@@ -136,12 +138,16 @@ def result(exit_code: int, contents: Contents) -> RunResult:
     # A full disk may have cut a row short.
     rows = [{column: cell for column, cell in row.items() if cell} for row in contents.outages if row.get("kind")]
     checks = {name: check.to_json() for name, check in by_name(contents.stored.checks).items()}
+    summary = summary_of(contents)
     return RunResult(
         verdict=contents.verdict.get("verdict", "unknown"),
         exit_code=exit_code,
         headline=result.headline,
         reason=redact(result.reason),
         checks=TypeAdapter(dict[str, CheckResult]).validate_python(checks),
+        answers={row.question.value: AnswerResult(row.value.value, row.label, row.text) for row in summary.rows},
+        summary=summary.reason,
+        next_steps=summary.next_steps if exit_code else (),
         not_checked=result.not_checked,
         has_claims=result.has_claims,
         operations=contents.stored.operations,

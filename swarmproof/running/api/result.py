@@ -23,6 +23,19 @@ class CheckResult:
 
 
 @dataclass(frozen=True)
+class AnswerResult:
+    """The answer to one of the five questions. `text` is its line on the console, which follows `label` there."""
+
+    value: Literal["yes", "no", "unknown", "not asked"]
+    label: str
+    text: str
+
+    def __bool__(self) -> bool:
+        """Whether it is "yes". Otherwise `assert result.answers["data"]` could never fail."""
+        return self.value == "yes"
+
+
+@dataclass(frozen=True)
 class Percentiles:
     """Response times in milliseconds. Without a measurement they are NaN, which satisfies no limit."""
 
@@ -173,6 +186,12 @@ class RunResult:
     metrics: dict[str, MetricStats] = field(default_factory=dict)
     #: Whether the run has a ledger, a store, an invariant or a threshold.
     has_claims: bool = True
+    #: By question: "replies", "data", "recovery", "limits" and "test".
+    answers: dict[str, AnswerResult] = field(default_factory=dict)
+    #: The sentence beside the headline on the console; `reason` has those of all checks.
+    summary: str = ""
+    #: What to do about each problem, the worst first.
+    next_steps: tuple[str, ...] = ()
 
     @property
     def ok(self) -> bool:

@@ -3,6 +3,7 @@
 import sys
 from typing import Any, TextIO
 
+from swarmproof.core.details import wants_details
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.violations import read_violations
@@ -23,15 +24,28 @@ def stream_of(options: Any) -> TextIO:
 
 
 def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> None:
-    """Print percentiles, failures, the generator's health, protocol violations and the run directory."""
-    table = table_lines([store.summary(name) for name in store.operations()])
+    """Print the percentiles of a test without a verdict, what is remarkable about it, and its run directory."""
+    lines = [""]
+    for table in metric_lines(store.metrics), table_lines([store.summary(name) for name in store.operations()]):
+        lines += [*table, ""] if table else []
+    records = f"{run.path} (`swarmproof check {run.path}` checks them)"
+    lines += _details(run, store, records) if wants_details() else _short_lines(run, store, records)
+    write_or_drop(stream, "\n".join(map(printable, lines)) + "\n")
+
+
+def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
+    from swarmproof.report.contents import Contents  # these imports would delay the start of every Locust
+    from swarmproof.report.text.closing import load_test_lines
+
+    contents = Contents(run, read_run_info(run).to_json(), latency=store, violations=read_violations(run)[0])
+    contents.unjudged_notes = list(store.metrics.notes())
+    return [text for _, text in load_test_lines(contents, records)]
+
+
+def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
     load = read_run_info(run).load
-    lines = ["", *table, ""] if table else []
-    if metrics := metric_lines(store.metrics):
-        lines += [*metrics, ""]
-    lines += [labelled("note", text) for text in store.metrics.notes()]
+    lines = [labelled("note", text) for text in store.metrics.notes()]
     lines += [text for _, text in failed_lines(failures_of(load.to_json()))]
     lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
     lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
-    lines.append(labelled("records", f"{run.path} (`swarmproof check {run.path}` checks them)"))
-    write_or_drop(stream, "\n".join(map(printable, lines)) + "\n")
+    return [*lines, labelled("records", records)]

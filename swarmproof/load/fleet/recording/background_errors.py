@@ -100,7 +100,8 @@ class BackgroundErrors:
         """Note an exception that has ended something. Without `holder`, it cannot be fetched."""
         if not isinstance(error, Exception | gevent.Timeout) or isinstance(error, ENDINGS):
             return
-        if runs_user(holder) and not isinstance(error.__context__, ENDINGS):  # else its `on_stop` has failed
+        is_in_on_stop = isinstance(error.__context__, (*ENDINGS, gevent.GreenletExit))
+        if runs_user(holder) and not is_in_on_stop:
             recorder.evidence.count_activity(USERS_DIED, 1)
         try:
             held: Callable[[], Any] = weakref.ref(holder)

@@ -1,0 +1,214 @@
+"""A run's answers as people read them. The console, the reports, the live page and `RunResult` all show this.
+
+verdict INVALID   orders: 22 of 145 acknowledged writes were lost when db was killed
+clients   3 of 148 requests failed, none was wrong; p99 64 ms before the fault, 5.2 s during it
+lost      22 of 145, all acknowledged in the 0.8 s before the kill
+recovery  every request worked again after 5.4 s
+limits    none set
+test      sound; 3 things were not checked (--details)
+
+The values are the judge's. This only words them, and states each cause once.
+"""
+
+from dataclasses import asdict, dataclass
+from typing import Any, Final
+
+from swarmproof.core.exit_codes import EXIT_VALID
+from swarmproof.core.listing import name_some, some_clauses
+from swarmproof.core.redaction import redact
+from swarmproof.judge.answers import Decision, Finding, Question, Value
+from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
+from swarmproof.judge.verdict import NOTHING_CLAIMED
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count, some
+from swarmproof.report.result import Result
+from swarmproof.report.topics.clients import clients_text
+from swarmproof.report.topics.losses import kept_text, losses_by_check
+from swarmproof.report.topics.recovery import fault_story, injected, recovery_text
+from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
+
+_LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
+#: A row names so many ledgers or limits.
+_NAMED: Final = 2
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """One of the five answers. `text` is meant to follow `label`."""
+
+    label: str
+    question: Question
+    value: Value
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """What `summary_of` returns. `headline` and `colour` are those of the `Result`."""
+
+    headline: str
+    colour: str
+    reason: str
+    rows: tuple[Row, ...]
+    #: One for each problem, the worst first. A run that passed has a suggestion.
+    next_steps: tuple[str, ...]
+    #: The most important first.
+    remarks: tuple[Remark, ...]
+
+    def to_json(self) -> dict[str, Any]:
+        return asdict(self) | {"remarks": [remark._asdict() for remark in self.remarks]}
+
+
+def summary_of(contents: Contents) -> Summary:
+    """Word the result of a run. A history file has only `contents.verdict`."""
+    result = contents.result
+    if result.decision is None:
+        return _without_verdict(contents, result)
+    return _Writer(contents, result, result.decision).summary()
+
+
+def _without_verdict(contents: Contents, result: Result) -> Summary:
+    texts = dict.fromkeys(Question, "not checked") | {REPLIES: clients_text(contents, Value.NOT_ASKED)}
+    rows = tuple(Row(_LABELS[question], question, Value.UNKNOWN, text) for question, text in texts.items())
+    reason = next(iter(contents.notes), "verdict.json has no verdict")
+    remarks = tuple(remark for remark in remarks_of(contents, result) if remark.text != reason)
+    return Summary(result.headline, result.colour, reason, rows, (f"swarmproof check {contents.run.path}",), remarks)
+
+
+class _Writer:
+    """Writes the lines from top to bottom, and remembers which findings they have stated."""
+
+    def __init__(self, contents: Contents, result: Result, decision: Decision) -> None:
+        self._contents, self._stored, self._result = contents, contents.stored, result
+        self._decision, self._answers = decision, decision.answers
+        self._stated: set[str] = set()
+
+    def summary(self) -> Summary:
+        result, decision = self._result, self._decision
+        reason = self._why_valid() if result.exit_code == EXIT_VALID else self._state(decision.problems[0])
+        texts = self._clients(), self._lost(), self._recovery(), self._limits(), self._test()
+        rows = tuple(
+            Row(_LABELS[question], question, self._answers[question].value, redact(text))
+            for question, text in zip(Question, texts, strict=True)
+        )
+        untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
+        steps = tuple(map(redact, decision.next_steps or [self._suggestion()]))
+        remarks = tuple(remarks_of(self._contents, result, untold))
+        return Summary(result.headline, result.colour, redact(reason), rows, steps, remarks)
+
+    def _state(self, finding: Finding) -> str:
+        self._stated.add(finding.sentence)
+        return finding.sentence
+
+    def _problem(self, question: Question) -> Finding | None:
+        return next((found for found in self._answers[question].findings if found.effect in FAILING), None)
+
+    def _because(self, answer: str, problem: Finding) -> str:
+        return f"{answer} (see above)" if problem.sentence in self._stated else f"{answer}: {self._state(problem)}"
+
+    def _qualified(self, question: Question, text: str) -> str:
+        """Good figures are no answer if the test was not sound."""
+        return f"unknown, although {text}" if self._answers[question].value is Value.UNKNOWN else text
+
+    def _why_valid(self) -> str:
+        names = [repr(check.facts.invariant) for check in self._stored.checks if check.facts.invariant is not None]
+        held = f"the invariant{'s' if names[1:] else ''} {name_some(names, _NAMED)} held" if names else ""
+        claim, has_recovered = self._claim(), self._answers[RECOVERY].value is Value.YES
+        story = "" if claim else fault_story(self._contents, has_recovered=has_recovered)
+        if noted := self._decision.noted:
+            return ", ".join(filter(None, [story, held, f"but {self._state(noted[0])}"]))
+        if claim or story or held:
+            return "; ".join(filter(None, [claim, story, held]))
+        replies = self._answers[REPLIES]
+        reason = replies.sentence if replies.value is Value.YES else self._decision.reason
+        return reason if self._result.has_claims else f"{reason}, but {NOTHING_CLAIMED}"
+
+    def _claim(self) -> str:
+        """What was established about the stored data."""
+        passes = {found.check: found for found in reversed(self._decision.findings) if found.effect == VALID}
+        for claim in self._stored.claimed:
+            for finding in (passes[name] for name in claim.checks if name in passes):
+                others = len(self._stored.ledgers) - 1
+                more = f"; {some(others, 'more ledger')} passed too" if others > 0 else ""
+                return f"{self._state(finding)}{'' if claim.stated else ' (default claim)'}{more}"
+        return ""
+
+    def _clients(self) -> str:
+        answer = self._answers[REPLIES]
+        if self._contents.latency.operations():
+            return clients_text(self._contents, answer.value)
+        operations = self._stored.operations
+        recorded = f"{some(operations, 'operation')} in the history" if operations else "no request was recorded"
+        return recorded + {Value.YES: ", none was wrong", Value.NO: ", at least one was wrong"}.get(answer.value, "")
+
+    def _lost(self) -> str:
+        answer, kept = self._answers[DATA], kept_text(self._stored)
+        if losses := losses_by_check(self._stored, answer.findings):
+            for name in list(losses)[:_NAMED]:
+                stated = [found for found in answer.findings if (found.check, found.effect) == (name, INVALID)]
+                self._stated.update(found.sentence for found in stated[:1])
+            return some_clauses(list(losses.values()), _NAMED)
+        if (problem := self._problem(DATA)) and answer.value is Value.NO:
+            return self._because(f"{kept or 'not counted'}, but the data is wrong", problem)
+        if problem:
+            is_counted = self._stored.losses and not self._stored.losses.at_least
+            return self._because(f"{kept}, but the rest is unknown" if is_counted else "unknown", problem)
+        if answer.value is Value.NOT_ASKED:
+            return f"not checked: {answer.sentence}"
+        if answer.value is Value.UNKNOWN:
+            return f"unknown, although {f'{kept} are missing' if kept else 'nothing wrong was found'}"
+        has_invariants = any(check.facts.invariant is not None for check in self._stored.checks)
+        return kept or ("not counted: only invariants looked at the data" if has_invariants else answer.sentence)
+
+    def _recovery(self) -> str:
+        answer, measured = self._answers[RECOVERY], recovery_text(self._contents)
+        if problem := self._problem(RECOVERY):
+            return self._because("failed" if answer.value is Value.NO else "unknown", problem)
+        if answer.value is Value.NOT_ASKED:
+            return f"not tested: {answer.sentence}"
+        passed = next(found.sentence for found in answer.findings if found.effect == VALID and found.examined)
+        return self._qualified(RECOVERY, measured or passed)
+
+    def _limits(self) -> str:
+        results, problem = self._stored.check("thresholds").limits.results, self._problem(LIMITS)
+        if not problem:
+            if not results:
+                return "none set" if self._stored and not self._answers[LIMITS].findings else "not checked"
+            met = f"{len(results)} of {len(results)} met"
+            return self._qualified(LIMITS, f"{met}: {name_some([result.limit for result in results], _NAMED)}")
+        missed, undecided = ([result for result in results if result.verdict == word] for word in (MISSED, UNKNOWN))
+        counts = {"missed": len(missed), "undecided": len(undecided)}
+        text = ", ".join(f"{number} of {len(results)} {word}" for word, number in counts.items() if number)
+        if not text:
+            return self._because("missed" if problem.effect == MISSED else "unknown", problem)
+        is_stated = problem.sentence in self._stated
+        if missed and not is_stated:
+            self._state(problem)
+            return f"{text}: {missed[0].text}"
+        names = name_some([result.limit for result in missed + undecided], _NAMED)
+        return f"{text}: {names}" if is_stated else self._because(text, problem)
+
+    def _test(self) -> str:
+        answer, died = self._answers[TEST], dead_users(self._contents)
+        if problem := self._problem(TEST):
+            parts = [self._because("not sound", problem), died]
+        elif answer.value is Value.YES:
+            parts = [f"sound, but {died}" if died else "sound"]
+        else:
+            parts = [answer.sentence, died]
+        if omitted := len(self._result.not_checked):
+            parts.append(f"{count(omitted)} {'things were' if omitted > 1 else 'thing was'} not checked (--details)")
+        return "; ".join(filter(None, parts))
+
+    def _suggestion(self) -> str:
+        """For a run that passed: how to deal with an observation, or to ask a question that it left out."""
+        if noted := self._decision.noted:
+            steps = (finding.next_step for finding in noted if finding.next_step)
+            return next(steps, "find the cause of what was observed, or add it to `tolerate` if it is expected")
+        if dead_users(self._contents):
+            return "handle failed requests in on_start, so that all users keep running"
+        if self._contents.info.targets and not injected(self._contents):
+            return "nothing to fix; to test the recovery, add a --fault, or let `swarmproof explore` choose some"
+        if injected(self._contents) and self._answers[DATA].value is Value.NOT_ASKED:
+            return "nothing to fix; if the system stores data, add a Ledger to check that none is lost"
+        return "nothing to fix"

@@ -1,0 +1,119 @@
+"""The lines that end a run: the eight of its summary, and before them the remarks for which there is room."""
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from swarmproof.judge.answers import Value
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import some
+from swarmproof.report.summary import Summary
+from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, generator_texts
+from swarmproof.report.topics.clients import clients_text
+from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
+
+#: At most 15 lines follow the table. One is empty, and one is kept for a warning about the exports.
+MAX_LINES: Final = 13
+#: A longer line is continued on the next, if there is room.
+WIDTH: Final = 150
+LABEL_WIDTH: Final = 10
+#: Only lists of clauses exceed the first, which fits on two lines, and only quotations the second.
+_LIST_CHARS: Final = 260
+_MAX_CHARS: Final = 380
+
+_STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
+_NOUNS: Final = {"problem": "problem", "observed": "observation"}
+
+
+def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = False) -> list[Line]:
+    """Return at most `MAX_LINES` lines. With `is_complete`: all answers and next steps in full, without remarks."""
+    fit: Callable[[str], str] = str if is_complete else _shortened
+    steps = list(map(fit, summary.next_steps))
+    if steps[1:] and not is_complete:
+        steps = [f"{steps[0]}; {some(len(steps) - 1, 'more step')} (--details)"]
+    answers = [(STYLE_OF_VERDICT.get(summary.colour, ""), f"verdict {summary.headline}   {fit(summary.reason)}")]
+    answers += [(_STYLES.get(row.value, ""), _aligned(row.label, fit(row.text))) for row in summary.rows]
+    answers += [("", _aligned("next", step)) for step in steps]
+    last = [("", _aligned("report", report))] if report else []
+    if is_complete:
+        return answers + last
+    room, lines = MAX_LINES - len(answers) - len(last), list[Line]()
+    for style, text in answers:
+        first, *rest = _wrapped(text)
+        if len(rest) > room - bool(summary.remarks):
+            first, rest = text, []
+        room -= len(rest)
+        lines += [(style, first), *(("", part) for part in rest)]
+    above = _remark_lines(_fitting(summary.remarks, room))
+    return [*above, *([("", "")] if 0 < len(above) < room else []), *lines, *last]
+
+
+def load_test_lines(contents: Contents, records: str) -> list[Line]:
+    """The same for a load test under plain Locust, which has no verdict and so no check of its generator."""
+    remarks = [Remark("clients", clients_text(contents, Value.NOT_ASKED)), Remark("users", dead_users(contents))]
+    remarks += remarks_of(contents, contents.result)
+    stated = {remark.text for remark in remarks}
+    remarks += [Remark("load", text) for text in generator_texts(contents.load) if text not in stated]
+    shown = _fitting([remark for remark in remarks if remark.text], MAX_LINES - 1)
+    return [*_remark_lines(shown), ("", _aligned("records", records))]
+
+
+def _fitting(remarks: Sequence[Remark], room: int) -> list[Remark]:
+    """Return those that fit on so many lines, the earlier ones by preference, and one that counts the others."""
+    if len(_remark_lines(remarks)) <= room:
+        return list(remarks)
+    shown, omitted = list[Remark](), Counter[str]()
+    for remark in remarks:
+        if len(_remark_lines([*shown, remark])) < room:
+            shown.append(remark)
+        else:
+            omitted[_NOUNS.get(remark.label, "remark")] += 1
+    return [
+        *shown,
+        Remark("omitted", f"{', '.join(some(number, noun) for noun, number in omitted.items())} (--details)"),
+    ]
+
+
+def _remark_lines(remarks: Sequence[Remark]) -> list[Line]:
+    """Return the lines of these remarks, with equal labels together."""
+    labels = [remark.label for remark in remarks]
+    ordered = sorted(remarks, key=lambda remark: labels.index(remark.label))
+    # The clauses of a counterexample prove nothing apart.
+    texts = (_aligned(label, _shortened(text, is_list=label not in ("example", "cause"))) for label, text in ordered)
+    return [("", part) for text in texts for part in _wrapped(text)]
+
+
+def _aligned(label: str, text: str) -> str:
+    return f"{label:<{LABEL_WIDTH}}{text}"
+
+
+def _shortened(text: str, *, is_list: bool = True) -> str:
+    """Put a text on one line. A long list loses its last clauses, and a long quotation its middle."""
+    whole = text = " ".join(text.split())
+    if is_list and len(text) > _LIST_CHARS and (ends := list(_clause_ends(text))):
+        text = text[: max((end for end in ends if end <= _LIST_CHARS), default=ends[0])]
+    if len(text) > _MAX_CHARS:
+        head, tail = re.sub(r" \S{0,30}$", "", text[:WIDTH]), re.sub(r"^\S{0,30} ", "", text[-WIDTH // 2 :])
+        text = f"{head} […] {tail}"
+    return text if text == whole else f"{text.removesuffix(' (--details)')}; and more (--details)"
+
+
+def _clause_ends(text: str) -> Iterator[int]:
+    """Yield the places of the semicolons outside brackets and quotes."""
+    depth, is_quoted = 0, False
+    for place, char in enumerate(text):
+        depth += (char in "([{") - (char in ")]}")
+        is_quoted ^= char == '"'
+        if not (depth or is_quoted) and text.startswith("; ", place):
+            yield place
+
+
+def _wrapped(line: str) -> list[str]:
+    """Divide a long line, between clauses if that takes no further line."""
+    if len(line) <= WIDTH:
+        return [line]
+    earliest = min(max(len(line) - WIDTH + LABEL_WIDTH, WIDTH // 3), WIDTH * 4 // 5)
+    ends = (line.rfind(mark, earliest, WIDTH) + 1 for mark in ("; ", ". ", ": ", ", ", " "))
+    end = next(filter(None, ends), WIDTH)
+    return [line[:end].rstrip(), *_wrapped(_aligned("", line[end:].lstrip()))]

@@ -1,0 +1,78 @@
+"""What the clients saw, in one line: failed requests, wrong replies, and response times before and during faults."""
+
+from functools import partial
+from typing import Final
+
+from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.judge.answers import Value
+from swarmproof.records.measurements.during import filled_seconds, joined, periods_of, times_during, touched_seconds
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count, roughly, some
+
+#: A median that rose by this factor, and by this much, is mentioned. A cold start can hide that rise in the p99.
+_SLOWER: Final = 1.5
+_NOTICEABLE_US: Final = 10_000
+#: A longer response time is that of a request which waited for the fault.
+_WAIT_US: Final = 500_000
+
+
+def clients_text(contents: Contents, replies: Value) -> str:
+    """Such as `3 of 148 requests failed, none was wrong; p99 64 ms before the fault, 5.2 s during it`."""
+    total = contents.latency.summary()
+    if not total.count:
+        return "no request was completed"
+    parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
+    if total.unknown:
+        parts.append(f"{count(total.unknown)} had an unknown outcome")
+    if wrong := sum(number for (kind, _), number in contents.violations.items() if kind not in INFORMATIONAL):
+        parts.append(f"{some(wrong, 'reply')} {'was' if wrong == 1 else 'were'} wrong")
+    elif replies is Value.NO:
+        parts.append("at least one reply was wrong")
+    elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
+        parts.append("none was wrong" if replies is Value.YES else "none was shown to be wrong")
+    if contents.response_times is None:
+        contents.response_times = _response_times(contents)
+    return "; ".join(filter(None, [", ".join(parts), contents.response_times]))
+
+
+def _response_times(contents: Contents) -> str:
+    """Quick failures are left out, or a dead server would look fast."""
+    store = contents.latency
+    if not store.responses():
+        return ""
+    first, stop = int(store.span().begin_s), (store.newest_second() or 0) + 1
+    periods = periods_of([fault for fault in contents.faults if fault.took_effect], stop)
+    if not (touched := touched_seconds(periods, first, stop)):
+        has_failures = store.outcomes()[FAILED] or store.outcomes()[UNKNOWN] or store.without_response.total()
+        times = store.waited() if has_failures else store.histogram()
+        return f"p99 {_shown(times.percentile_us(99))}" if times.total else ""
+    before = store.waited(None, first, min(period.begin_ns for period in periods) // NS_PER_S)
+    during = times_during(partial(store.waited, None), periods, first, stop)
+    (p50_before_us, p99_before_us), (p50_us, p99_us) = before.percentiles_us((50, 99)), during.percentiles_us((50, 99))
+    faults, them = ("the fault", "it") if len(periods) == 1 else ("the faults", "them")
+    start, them = (f"p99 {_shown(p99_before_us)} before {faults}, ", them) if before.total else ("", faults)
+    # The seconds in which a fault begins and ends also have successes that never met it.
+    filled = filled_seconds(periods, first, stop)
+    has_failures = _count(store, touched, FAILED, UNKNOWN) or store.without_response.total()
+    may_flatter = has_failures and p99_us < max(_WAIT_US, _SLOWER * p99_before_us)
+    successes = min(_count(store, filled, OK), during.certain.total)
+    if not during.total or (may_flatter and filled and not successes):
+        return f"{start}no success during {them}"
+    text = f"{start or 'p99 '}{_shown(p99_us)}"
+    if may_flatter and not filled:
+        return f"{text} around {them}"
+    if may_flatter and successes < _count(store, filled, FAILED, UNKNOWN):
+        return f"{text} during {them}, when most requests failed"
+    is_slower = before.total and p50_us > max(_SLOWER * p50_before_us, p50_before_us + _NOTICEABLE_US)
+    median = f"; p50 rose from {_shown(p50_before_us)} to {_shown(p50_us)}" if is_slower and successes else ""
+    return f"{text} during {them}{median}"
+
+
+def _count(store: LatencyStore, seconds: set[int], *outcomes: int) -> int:
+    return sum(store.outcomes(None, *stretch)[outcome] for stretch in joined(seconds) for outcome in outcomes)
+
+
+def _shown(time_us: float) -> str:
+    return roughly(time_us / US_PER_S)

@@ -1,0 +1,77 @@
+"""What became of the acknowledged writes, in one line. Each count has the same total as in its check's sentence."""
+
+from collections.abc import Iterator, Sequence
+
+from swarmproof.judge.answers import Finding, LostWrites
+from swarmproof.judge.verdict import INVALID
+from swarmproof.report.numbers import at_most, count, some
+from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
+
+
+def losses_by_check(verdict: StoredVerdict, findings: Sequence[Finding]) -> dict[str, str]:
+    """By check, a text such as `22 of 145, all acknowledged in the 0.8 s before the kill`."""
+    timed = {finding.check: finding.loss for finding in findings if finding.loss}
+    counting = [check for check in verdict.checks if check.facts.acknowledged_writes is not None]
+    texts: dict[str, str] = {}
+    for check in counting:
+        if check.verdict == INVALID and (text := ", and ".join(_counts(check, timed.get(check.name)))):
+            texts.setdefault(check.name, f"{check.ledger.ledger or check.name}: {text}" if counting[1:] else text)
+    return texts
+
+
+def _counts(check: StoredCheck, loss: LostWrites | None) -> Iterator[str]:
+    facts, ledger = check.facts, check.ledger
+    lost, total = (
+        (ledger.lost, ledger.acknowledged) if ledger.ledger else (facts.lost_writes, facts.acknowledged_writes)
+    )
+    edits = [
+        f"{count(number)} of {some(among or 0, noun)}"
+        for number, among, noun in [
+            (ledger.lost_edits, ledger.changes, "edit"),
+            (ledger.came_back, ledger.deletions, "deletion"),
+        ]
+        if number
+    ]
+    edits += [f"the contents of {some(ledger.wrong_contents, 'entry')}"] if ledger.wrong_contents else []
+    if lost:
+        when = _when(check, loss, lost)
+        among = count(total or 0) if when and not edits else some(total or 0, "write")
+        yield f"{'at least ' if facts.lost_at_least else ''}{count(lost)} of {among}{when}"
+    yield from edits
+    if facts.duplicated_writes:
+        kept = "none proven" if facts.lost_at_least else f"0 of {count(total or 0)}"
+        twice = f"{some(facts.duplicated_writes, 'write')} took effect more than once"
+        yield twice if lost or edits else f"{kept}, but {twice}"
+
+
+def _when(check: StoredCheck, loss: LostWrites | None, lost: int) -> str:
+    if loss and loss.before_s is not None:
+        fault = {"kill": "kill", "pause": "pause", "partition": "partition", "power": "power cut"}
+        when = f"in the {at_most(max(loss.before_s, 0.1))} before the {fault.get(loss.fault_kind, 'fault')}"
+        return f", {'all ' if lost > 1 else ''}acknowledged {when}"
+    if not (marks := [mark for mark in check.ledger.marks if mark.kind == "lost"]):
+        return ""
+    verb, times_s = "acknowledged", [mark.acknowledged_s for mark in marks if mark.acknowledged_s is not None]
+    if len(times_s) < len(marks):  # earlier releases, and writes that were found without an acknowledgement
+        verb, times_s = "sent", [mark.at_s for mark in marks]
+    first, last = f"{min(times_s):.1f}", f"{max(times_s):.1f}"
+    return f", {verb} {first if first == last else f'{first} to {last}'} s into the run"
+
+
+def kept_text(verdict: StoredVerdict) -> str:
+    """Such as `0 of 145 acknowledged writes`; "" if no check has counted them."""
+    if not (losses := verdict.losses):
+        return ""
+    none = "none proven" if losses.at_least and not losses.lost else count(losses.lost)
+    ledgers = [ledger for ledger in verdict.ledgers.values() if not ledger.follows]
+    totals = {
+        "write": sum(ledger.acknowledged or 0 for ledger in ledgers),
+        "edit": sum(ledger.changes or 0 for ledger in ledgers),
+        "deletion": sum(ledger.deletions or 0 for ledger in ledgers),
+    }
+    unchecked = sum(totals.values()) - losses.acknowledged
+    if unchecked < 0 or not (totals["edit"] or totals["deletion"] or unchecked):
+        return f"{none} of {count(losses.acknowledged)} {losses.what}"
+    *others, last = [some(number, noun) for noun, number in totals.items() if number] or ["0 writes"]
+    listed = f"{', '.join(others)} and {last}" if others else last
+    return f"{none} of {listed}" + (f" ({count(unchecked)} of them could not be checked)" if unchecked else "")

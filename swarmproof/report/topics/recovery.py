@@ -1,0 +1,79 @@
+"""What the faults were and how long the recovery took, in a few words."""
+
+from typing import Final
+
+from swarmproof.core.listing import name_some
+from swarmproof.judge.outages.detection import IN_TURN
+from swarmproof.judge.outages.recovery import RecoveryTime
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import at_most, some
+from swarmproof.report.wording import node, what_happened
+
+_DONE: Final = {
+    "kill": "killed",
+    "term": "terminated",
+    "pause": "paused",
+    "partition": "cut off",
+    "power": "powered off",
+    "restart": "restarted",
+}
+
+
+def injected(contents: Contents) -> list[FaultRecord]:
+    return [fault for fault in contents.faults if fault.took_effect]
+
+
+def recovery_time(contents: Contents) -> RecoveryTime:
+    """The slowest recovery. For the verdicts of earlier releases, it is taken from the faults."""
+    if recorded := contents.stored.check("liveness").facts.recovery:
+        return recorded
+    faults = injected(contents)
+    times_s = [time_s for fault in faults if (time_s := fault.figures.get("recovery_s")) is not None]
+    return RecoveryTime(after_s=None if any(fault.not_recovered for fault in faults) else max(times_s, default=None))
+
+
+def recovery_text(contents: Contents) -> str:
+    """Such as `every request worked again after 5.4 s`; "" if that was not measured."""
+    time, faults = recovery_time(contents), injected(contents)
+    if time.after_s is None or not faults:
+        return ""
+    text = f"every request worked again after {at_most(time.after_s)}"
+    if not time.after_s:
+        text = "the clients saw no outage"
+    elif faults[1:]:
+        text += f" at worst, in {some(len(faults), 'fault')}"
+    elif faults[0].kind in IN_TURN:
+        text += " at worst"
+    return f"{text} ({some(len(time.too_rare), 'request name')} too rare to judge)" if time.too_rare else text
+
+
+def fault_story(contents: Contents, *, has_recovered: bool) -> str:
+    """Such as `server was killed once, and was back within 6.9 s`; "" without a fault."""
+    if not (faults := injected(contents)):
+        return ""
+    first, kinds = faults[0], list(dict.fromkeys(fault.kind for fault in faults))
+    victims = {name for fault in faults for name in fault.members or [fault.target]}
+    is_simple = len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy
+    if is_simple:
+        times = {1: "once", 2: "twice"}.get(len(faults), f"{len(faults)} times")
+        story = f"{node(first.chosen) or first.target} was {_DONE[first.kind]} {times}"
+    elif faults[1:]:
+        story = f"{some(len(faults), 'fault')} were injected ({name_some(kinds)})"
+    elif first.deploy and first.deploy.changes:
+        story = f"a new version of {first.deploy.service} was deployed"
+    else:
+        story = what_happened(first, contents.fault_at_s(first))
+    after_s = recovery_time(contents).after_s
+    if not has_recovered or after_s is None:
+        return story
+    if not after_s:
+        return f"{story}, without an outage"
+    # After a failover, the requests work before the victim is back.
+    is_back = is_simple and all(_was_restarted_within(fault, after_s) for fault in faults)
+    return f"{story}, and {'was back' if is_back else 'requests worked again'} within {at_most(after_s)}"
+
+
+def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:
+    away_s = fault.figures.get("away_s")
+    return fault.healed_ns is not None and away_s is not None and away_s <= time_s

@@ -1,0 +1,108 @@
+"""What is worth a line beside the five answers."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from swarmproof.core.listing import and_more, name_some
+from swarmproof.judge.answers import Finding
+from swarmproof.judge.verdict import INVALID, NOT_CLAIMED
+from swarmproof.records.measurements.evidence import USERS_DIED
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count, some
+from swarmproof.report.result import Result
+from swarmproof.report.topics.failures import Failure, cut, failures_of
+from swarmproof.report.topics.generator import busy_seconds_text
+
+#: A generator that was overloaded in a smaller share of the seconds, as at the start, is left to the details.
+_OFTEN: Final = 0.1
+
+
+class Remark(NamedTuple):
+    label: str
+    text: str
+
+
+def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = ()) -> list[Remark]:
+    """Return them by importance. `untold` are the causes that neither the headline nor an answer has stated."""
+    problems = result.decision.problems if result.decision else []
+    is_script_blamed = any(finding.check == "user code" for finding in problems)
+    texts = {
+        "problem": [finding.sentence for finding in untold if finding in problems],
+        "exit": [result.exit_note],
+        "leftover": [_left_behind(result)],
+        "example": [_example(contents, problems)],
+        "failed": [_failed_requests(contents.info.load)],
+        "observed": [finding.sentence for finding in untold if finding not in problems],
+        "script": [] if is_script_blamed else [_exceptions(contents.info.load)],
+        "cause": [check.explanation.sentence for check in contents.stored.checks],
+        "note": list(_notes(contents, result)),
+    }
+    ranked = [
+        (place > 0 or label in ("cause", "note"), Remark(label, text))
+        for label, found in texts.items()
+        for place, text in enumerate(dict.fromkeys(filter(None, found)))
+    ]
+    return [remark for _, remark in sorted(ranked, key=lambda pair: pair[0])]
+
+
+def dead_users(contents: Contents) -> str:
+    """Such as `9 of 20 users died of an exception`; "" if none did."""
+    if not (died := contents.latency.evidence.activity[USERS_DIED].total()):
+        return ""
+    users = int(contents.info.load.users or 0)  # a load shape has no such number, and replaces the dead
+    return f"{f'{count(died)} of ' if died <= users else ''}{some(max(died, users), 'user')} died of an exception"
+
+
+def _left_behind(result: Result) -> str:
+    return "".join(result.left_behind[:1]) + and_more(len(result.left_behind) - 1, before="; ", after=" (--details)")
+
+
+def _example(contents: Contents, problems: Sequence[Finding]) -> str:
+    """The proof of the worst violation that has one. That of an assert would only repeat its finding."""
+    violated = {check.name: check for check in contents.stored.checks if check.verdict == INVALID}
+    for check in (violated[finding.check] for finding in problems if finding.check in violated):
+        if check.race.race and check.race.requests:
+            return f"at once, {' and '.join(check.race.requests)}; then {check.race.result}"
+        if check.counterexample and check.counterexample.kind != "failed assert":
+            is_main = check.counterexample == next(filter(None, (other.counterexample for other in violated.values())))
+            return (is_main and contents.example.sentence) or check.counterexample.sentence  # the former is unredacted
+    return ""
+
+
+def _failed_requests(load: LoadInfo) -> str:
+    by_reason: dict[str, list[Failure]] = defaultdict(list)
+    for failure in failures_of(LoadInfo(errors=load.errors).to_json()):
+        by_reason[failure.text].append(failure)
+    totals = {reason: sum(failure.count for failure in failures) for reason, failures in by_reason.items()}
+    if not totals:
+        return ""
+    main = max(totals, key=totals.__getitem__)
+    names = name_some([failure.operation for failure in by_reason[main]], 2)
+    return f"{count(totals[main])} × {names}: {cut(main)}{_others(sum(totals.values()) - totals[main])}"
+
+
+def _exceptions(load: LoadInfo) -> str:
+    if not (raised := failures_of(LoadInfo(user_errors=load.user_errors).to_json())):
+        return ""
+    main, others = raised[0], sum(failure.count for failure in raised[1:])
+    return f"{count(main.count)} × {main.operation}: {cut(main.text)}{_others(others)}"
+
+
+def _others(number: int) -> str:
+    return f"; {count(number)} for {'other reasons' if number > 1 else 'another reason'} (--details)" if number else ""
+
+
+def _notes(contents: Contents, result: Result) -> Iterator[str]:
+    for check in contents.stored.checks:
+        if check.verdict == NOT_CLAIMED and check.brief:
+            yield f"{check.brief}, which the claim allows"
+    explained = [ruling for ruling in result.rulings if ruling.is_listed and ruling.explained_by]
+    for ruling in explained[:1]:
+        more = and_more(len(explained) - 1, before="; ", after=" (--details)")
+        yield f"{ruling.sentence}, explained by {ruling.explained_by}{more}"
+    yield from contents.unjudged_notes
+    load, span = contents.info.load, contents.latency.span()
+    if len(load.lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s)):
+        yield busy_seconds_text(load)
