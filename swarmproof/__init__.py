@@ -1,6 +1,7 @@
 """Load testing with fault injection and correctness checks, built on Locust.
 
 Running plans
+    run_plan       runs a plan and returns a RunResult, with AnswerResult, RequestStats, Percentiles, MetricStats
     run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles, MetricStats
                    and Outage
     PlanError, OverrideError, RunError, RunTimeout  its errors
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
     from swarmproof.records.histories.operations import Operation
     from swarmproof.running.api.errors import OverrideError, RunError, RunTimeout
     from swarmproof.running.api.result import (
+        AnswerResult,
         CheckResult,
         LedgerResult,
         MetricStats,
@@ -97,6 +99,7 @@ if TYPE_CHECKING:
     from swarmproof.workloads.resources.resource import Resource
 
 __all__ = [
+    "AnswerResult",
     "CheckResult",
     "EnvelopeUser",
     "ErrorReply",
@@ -148,6 +151,7 @@ __all__ = [
 
 _HOMES = {
     "run_plan": "running.api.runner",
+    "AnswerResult": "running.api.result",
     "CheckResult": "running.api.result",
     "LedgerResult": "running.api.result",
     "MetricStats": "running.api.result",
