@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.kinds import NOTHING_EXAMINED, SYMPTOMS, TOLERATED, default_next_step
+from swarmproof.judge.kinds import DEATHS, NOTHING_EXAMINED, SYMPTOMS, TOLERATED, default_next_step
 from swarmproof.judge.questions import (
     DATA,
     FAILING,
@@ -25,6 +25,7 @@ from swarmproof.judge.questions import (
     LostWrites,
     Question,
 )
+from swarmproof.records.run.service_kinds import in_one_line
 
 __all__ = ["Answer", "Decision", "Finding", "LostWrites", "Question", "Value", "decide", "harness_error"]
 
@@ -117,7 +118,7 @@ def decide(findings: Iterable[Finding]) -> Decision:
 def harness_error(problem: str, kind: str = HARNESS_ERROR) -> Finding:
     """Return the finding for something that kept swarmproof from running or reporting the test."""
     text = Advised.of(problem)
-    return Finding(TEST, kind, "", HARNESS_ERROR, text.sentence, text.next_step)
+    return Finding(TEST, kind, "", HARNESS_ERROR, in_one_line(text.sentence), text.next_step)
 
 
 def _completed(findings: Iterable[Finding]) -> Iterator[Finding]:
@@ -162,9 +163,10 @@ def _by_cause(findings: Sequence[Finding]) -> tuple[Finding, ...]:
 def _follows_from(finding: Finding, cause: Finding) -> bool:
     if cause.effect not in FAILING or finding.effect == VALID:
         return False
-    if finding.kind == cause.kind:
-        return finding.check != cause.check and finding.subject in ("", cause.subject) and not finding.loss
-    # Stale reads beside lost writes have a remedy of their own only if the losses do not explain them.
+    if finding.kind == cause.kind:  # two checks have seen the same thing
+        subjects = {finding.subject, cause.subject} - {""}
+        return finding.check != cause.check and len(subjects) < 2 and not finding.loss
+    # A remedy of its own, such as a login for the reader, shows a cause of its own, unless the service is down.
     has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
-    is_separate = has_remedy and (finding.question, finding.effect) == (REPLIES, INVALID)
+    is_separate = has_remedy and finding.question in (REPLIES, DATA) and cause.kind not in DEATHS
     return finding.kind in SYMPTOMS.get(cause.kind, ()) and not is_separate

@@ -2,7 +2,7 @@
 
 import logging
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -31,8 +31,10 @@ from swarmproof.judge.claims import (
     stated_in,
     why_uncheckable,
 )
+from swarmproof.judge.data.loss_times import with_loss_times
 from swarmproof.judge.history import read_history
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rules import LOST_WORKER
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
 from swarmproof.judge.weighing import Doubt, weigh
@@ -40,6 +42,7 @@ from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation
 from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.records.storage.damage import open_salvaged
 
@@ -165,7 +168,7 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
         found = of_keys
         if name != KEYS:
             found = [_weighed(case, *gaps.in_history(check, case.damage)) for check in beside_keys.checks(case, name)]
-        by_workload[name] = [weigh(*case.read_back.gaps_in(check, name)) for check in found]
+        by_workload[name] = [with_loss_times(weigh(*case.read_back.gaps_in(check, name)), case) for check in found]
     verdict = conclude(by_workload, case.stated)
     answered = {check.name for check in verdict.checks}
     if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
@@ -183,8 +186,16 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     verdict.unknown_keys = sorted({key for check in checks for key in check.unknown_keys})
     verdict.operations = case.operations
     verdict.harness_problems = case.harness_problems()
+    verdict.harness_kinds = _harness_kinds(case, verdict.harness_problems)
     verdict.omissions += [*(case.read_back.omissions if by_workload else ()), *case.scope_limits()]
     return verdict
+
+
+def _harness_kinds(case: Case, problems: Sequence[str]) -> dict[str, str]:
+    """A process that died is both a harness error and an observation. With one kind, they become one finding."""
+    kind = FAILED_HARNESS if any(observed.kind == FAILED_HARNESS for observed in case.observations) else EXIT
+    deaths = {problem: kind for problem in problems if problem in (case.info.unexpected_deaths or ())}
+    return deaths or dict.fromkeys(problems[:1] if case.info.load.lost_workers else (), LOST_WORKER)
 
 
 def _run_checks(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:

@@ -76,7 +76,7 @@ KINDS: Final[dict[str, Kind]] = {
         "make the writes that it covers one transaction, with a lock or a constraint",
         "run without faults until the invariant's function passes",
     ),
-    UNREAD_DATA: Kind(DATA, "", _READ_BACK),
+    UNREAD_DATA: Kind(DATA, "", "run without faults until the data can be read back, and see the server's log"),
     SHARED_KEYS: Kind(DATA, "", "give each cluster and workload separate keys that begin with self.keys.prefix"),
     INJECTED_STATUS: Kind(DATA, "", "inject a status that the client does not take for a refusal"),
     "final state": Kind(DATA, "", _READ_BACK),
@@ -106,18 +106,21 @@ _OF_FAILURES: Final = frozenset(
     {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
     | {NOTHING_EXAMINED, UNREAD_DATA, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE}
 )
-_OUTAGES: Final = frozenset(
-    {"liveness", rules.LASTING_OUTAGE, rules.NO_RECOVERY, rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY}
-)
-_DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
+_UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
+_OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY})
+DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
+_OF_OUTAGES: Final = DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds"}
 
 #: For a kind that fails a run, the kinds that it brings about. Of two that are equally bad, the earlier is the cause.
 SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.UNFINISHED_RUN: frozenset({DAMAGED_RECORDS, UNREAD_DATA}),
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),
-    **dict.fromkeys(sorted(_DEATHS), _DEATHS | _OUTAGES | _OF_FAILURES | {services.RESTART, services.UNHEALTHY}),
-    **dict.fromkeys(sorted(_OUTAGES), _DEATHS | _OUTAGES | _OF_FAILURES),
+    **dict.fromkeys(
+        sorted(DEATHS), _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SCRIPT_EXCEPTION, "faults"}
+    ),
+    **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
+    **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS}),
     "protocol": frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     STALLED_LEDGER: frozenset({UNTESTED_INVARIANTS}),
     HARNESS_ERROR: frozenset({NOTHING_EXAMINED}),

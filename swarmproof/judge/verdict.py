@@ -158,7 +158,7 @@ class Check:
     unknown_keys: tuple[str, ...] = ()
     #: The reason in a few words, for a sentence about several checks.
     brief: str = ""
-    #: The cause in the store's own terms and its remedy: a ``sentence``, and the ``page`` of the store's manual.
+    #: The cause in the store's own terms: a ``sentence``, the ``next_step``, and the ``page`` of the store's manual.
     explanation: dict[str, str] | None = None
     #: The operations, nodes and period that it covers. It is filled in for the checks of a Checker.
     examined: Examined | None = None

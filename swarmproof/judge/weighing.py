@@ -1,7 +1,7 @@
 """Weighs what a check found against its observations and the doubts about it, and returns its findings.
 
-No other module changes the verdict of a check. They contribute a `Ruling`, which can only make it worse, or a `Doubt`,
-which can only make it UNKNOWN.
+No other module changes the verdict of a check. They contribute a `Finding` or a `Ruling`, which can only make it
+worse, or a `Doubt`, which can only make it UNKNOWN.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -65,6 +65,9 @@ def weigh(
     check: "Check", doubts: Iterable[Doubt] = (), *, rulings: Sequence["Ruling"] = (), is_claimed: bool = True
 ) -> "Check":
     """Return the check as it counts. `rulings` are those on its observations, the worst first."""
+    for finding in check.findings:
+        if _worsens(finding.effect, check):
+            check = replace(check, verdict=finding.effect, reason=finding.sentence)
     if rulings:
         check = _with_rulings(check, rulings)
     for doubt in doubts:
@@ -92,7 +95,8 @@ def findings_of(check: "Check") -> list[Finding]:
 
 def stating(check: "Check", **fields: Any) -> "Check":
     """Return the check with other fields in its finding, such as a `sentence` that is shorter than its reason."""
-    return replace(check, findings=(replace(_main_finding(check), **fields),))
+    main = _main_finding(check)
+    return replace(check, findings=(replace(main, **fields), *(other for other in check.findings if other != main)))
 
 
 def without_accusations(evidence: Mapping[str, Any]) -> dict[str, Any]:
@@ -101,9 +105,13 @@ def without_accusations(evidence: Mapping[str, Any]) -> dict[str, Any]:
     return kept | dict.fromkeys(_LEDGER_COUNTS | (_EDIT_COUNTS & kept.keys())) if LEDGER in kept else kept
 
 
+def _worsens(effect: str, check: "Check") -> bool:
+    return effect in (INVALID, UNKNOWN) and check.verdict not in (INVALID, effect)
+
+
 def _with_rulings(check: "Check", rulings: Sequence["Ruling"]) -> "Check":
     ruled, worst = replace(check, observations=(), rulings=(*check.rulings, *rulings[:_KEPT])), rulings[0].effect
-    if worst not in (INVALID, UNKNOWN) or check.verdict in (INVALID, worst):
+    if not _worsens(worst, check):
         return ruled
     deciding = [ruling for ruling in rulings if ruling.effect == worst]
     earlier = [finding for finding in findings_of(ruled) if finding.effect in FAILING]
@@ -129,7 +137,7 @@ def _unclaimed(check: "Check") -> "Check":
     evidence = {**check.evidence, "undecided": check.verdict == UNKNOWN}
     if check.counterexample is not None:
         evidence["example"] = check.counterexample["sentence"]
-    return replace(_without_proof(check), verdict=NOT_CLAIMED, evidence=evidence, unknown_keys=())
+    return replace(_without_proof(check), verdict=NOT_CLAIMED, evidence=evidence, unknown_keys=(), findings=())
 
 
 def _without_proof(check: "Check") -> "Check":
@@ -146,16 +154,17 @@ def _main_finding(check: "Check") -> Finding:
     """The finding that a check has stated for its verdict, or else the one that its reason amounts to."""
     if stated := next((finding for finding in check.findings if finding.effect == check.verdict), None):
         return stated
-    text = Advised.of(check.reason)
-    finding = Finding(_question_of(check), check.kind, "", check.verdict, text.sentence, check=check.name)
+    text = Advised.of(check.reason, check.next_step)
+    subject = check.name.removeprefix(check.family).strip() if check.family else ""
+    finding = Finding(_question_of(check), check.kind, subject, check.verdict, text.sentence, check=check.name)
     if check.verdict == VALID:
         return finding
-    if observed := _of_rulings(check, [ruling for ruling in check.rulings if ruling.effect == check.verdict]):
-        finding = replace(observed[0], sentence=text.sentence)  # the reason sums them up
-    elif check.verdict == INVALID and check.evidence.get("lost_writes"):
+    if check.verdict == INVALID and check.evidence.get("lost_writes"):
         finding = replace(finding, kind=LOST_WRITES)
     elif check.verdict == INVALID and check.evidence.get("duplicated_writes"):
         finding = replace(finding, kind=DUPLICATES)
+    elif observed := _of_rulings(check, [ruling for ruling in check.rulings if ruling.effect == check.verdict]):
+        finding = replace(observed[0], sentence=text.sentence)  # the reason sums them up
     return replace(finding, next_step=check.next_step or text.next_step or finding.next_step)
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.checks.load_observations import observations_of_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.observations.rules import (
@@ -59,15 +60,19 @@ def check(case: "Case") -> Check | None:
         troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         troubles.append(
-            f"a worker's CPU limit stopped it for {throttled:.0%} of the time, which is part of the response times; "
-            "raise `cpu_limit` in [load.kubernetes], or add workers"
+            Advised(
+                f"a worker's CPU limit stopped it for {throttled:.0%} of the time, which is part of the response times",
+                "raise `cpu_limit` in [load.kubernetes], or add workers",
+            )
         )
     found = [*_of_workers(load), *observations_of_load(case)]
     not_checked = []
     if load.unsent_files:
         troubles.append(
-            f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent; "
-            "name what they need in `files` of [load.kubernetes]"
+            Advised(
+                f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent",
+                "name what they need in `files` of [load.kubernetes]",
+            )
         )
     if load.unfetched_files:
         not_checked.append(

@@ -7,11 +7,14 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.consistency import beside_keys
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
+from swarmproof.judge.kinds import UNREAD_DATA
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Check, Examined, grouped
+from swarmproof.judge.weighing import stating
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT
 from swarmproof.records.measurements.roles import Role
@@ -48,7 +51,7 @@ def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
     title = check.evidence["invariant"]
     why, omission = (f"the writes of {stalled[0]} did not take effect", "") if stalled else _gaps_in_load(case)
     if why:
-        text = f"the invariant {title!r} was not put to the test: {why}"
+        text = prefixed(f"the invariant {title!r} was not put to the test: ", why)
         return replace(check, observations=(Observation(UNTESTED_INVARIANTS, title, text),))
     return replace(check, not_checked=(*check.not_checked, omission)) if omission else check
 
@@ -90,11 +93,12 @@ def _gaps_in_load(case: Case) -> tuple[str, str]:
         return "", f"invariants under {names}, which {how}" if names and writes else ""
     if doubtful:
         path = min(diverted[doubtful[0]], default="")
-        remedy = f'; if that is the page for a success, add redirects=["{path}"] to @invariant' if path else ""
-        return f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen{remedy}", ""
+        remedy = f'if that is the page for a success, add redirects=["{path}"] to @invariant' if path else ""
+        text = f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen"
+        return Advised(text, remedy), ""
     if working:
         remedy = f'if {min(working)} changes what it reads, add tolerate = ["refusals"] to the plan'
-        return f"{failed[0]} never succeeded, and no change was seen; {remedy}", ""
+        return Advised(f"{failed[0]} never succeeded, and no change was seen", f"{remedy}"), ""
     total = grouped(sum(sent.values()))
     return f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})", ""
 
@@ -137,17 +141,17 @@ def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
         text = f"the invariant {title!r} held after the load"
         return Check(name, VALID, text, evidence, examined=examined, not_checked=omitted)
     if entry.outcome == BLIND:
-        text = (
-            f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed; "
-            "run without workers, or ask the application or a Ledger instead"
-        )
+        remedy = "run without workers, or ask the application or a Ledger instead"
         if entry.variables:
-            text += f"; if its result does not depend on that, add shares={json.dumps(entry.variables)} to @invariant"
+            remedy += f"; if its result does not depend on that, add shares={json.dumps(entry.variables)} to @invariant"
+        text = f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed"
+        text = Advised(text, remedy)
         return Check(name, UNKNOWN, text, evidence, observations=(Observation(WORKER_ONLY_STATE, title, text),))
     if entry.outcome != VIOLATED:
-        return Check(name, UNKNOWN, f"the invariant {title!r} could not be checked: {message}", evidence)
+        text = prefixed(f"the invariant {title!r} could not be checked: ", Advised.of(message, entry.next_step))
+        return stating(Check(name, UNKNOWN, text, evidence, family=INVARIANT), kind=UNREAD_DATA)
     sentence = f"the invariant {title!r} is violated: {message}"
     if lacked_setup:
-        return Check(name, UNKNOWN, f"{sentence}, but {SETUP_REMEDY}", evidence, examined=examined)
+        return Check(name, UNKNOWN, prefixed(f"{sentence}, but ", SETUP_REMEDY), evidence, examined=examined)
     example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
     return Check(name, INVALID, sentence, evidence, example, examined=examined)

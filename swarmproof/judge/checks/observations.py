@@ -66,8 +66,8 @@ def failed_requests(case: Case) -> Iterator[Observation]:
     failed = sum(latency.outcomes(name)[1] for name in names)
     outside = _outside_faults(latency, names, accounting)
     if failed > total * _MOST and outside <= 0:
-        why = "all during faults, but over half of the load; run longer, or tolerate failures"
-        yield Observation(FAILED_REQUESTS, "", f"{grouped(failed)} of {grouped(total)} requests failed ({why})")
+        text = f"{grouped(failed)} of {grouped(total)} requests failed (all during faults, but over half of the load)"
+        yield Observation(FAILED_REQUESTS, "", text, next_step="run longer, or add --tolerate failures")
     elif failed > total * _MOST or 0 < failed == outside:
         yield Observation(FAILED_REQUESTS, "", f"{grouped(failed)} of {grouped(total)} requests failed")
     elif outside > 0:

@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.untimed import unverified_events
@@ -87,9 +88,10 @@ def check(case: Case) -> Check | None:
         details = (
             f" ({wrong.operation}: {wrong.detail})" for wrong in case.protocol.examples if wrong.kind == WITHOUT_SETUP
         )
-        return answer(UNKNOWN, f"{doubtful} × wrong reply{next(details, '')}, but {SETUP_REMEDY}", evidence)
+        return answer(UNKNOWN, prefixed(f"{doubtful} × wrong reply{next(details, '')}, but ", SETUP_REMEDY), evidence)
     if why := _why_no_result(latency):
-        return answer(UNKNOWN, f"{why}{waited}", evidence)
+        text = Advised.of(why)
+        return answer(UNKNOWN, Advised(text.sentence, text.next_step, in_full=why + waited), evidence)
     if not checked and not accepted and not pushes:
         if len(case.events.ledger_acknowledgements):
             return answer(NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests", evidence)
@@ -121,7 +123,7 @@ def _why_no_result(latency: LatencyStore) -> str:
     if sum(counts[OK] for counts in outcomes) > errors:
         return ""
     if errors:
-        return "every reply was an error that check accepted; reject them there, and pass allow_errors="
+        return Advised("every reply was an error that check accepted", "reject them there, and pass allow_errors=")
     for name in () if latency.count_in(Role.CONNECT, OK) else latency.rows_in(Role.SETUP):
         if latency.outcomes(name)[FAILED]:
             return f"on_connect never succeeded: {name} failed"

@@ -8,6 +8,7 @@ from collections import Counter
 from functools import partial
 from typing import Any, NamedTuple
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
@@ -80,12 +81,14 @@ def check(case: Case) -> Check | None:
         sentence = f"an assert of the scenario failed in {place.task} ({place.line}){_said(message)}"
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
         reason = f"{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
-        return answer(INVALID, reason, evidence, example)
+        return answer(
+            INVALID, Advised(f"an assert failed: {asserts[0]}{_others(asserts)}", in_full=reason), evidence, example
+        )
     if omission := found[0].omission:
         doubtful = [finding for finding in found if finding.omission]
-        return answer(UNKNOWN, f"{_named(doubtful)}, but {omission.value}", evidence)
+        return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
-    return answer(UNKNOWN, reason, evidence)
+    return answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", in_full=reason), evidence)
 
 
 def _in_fault(accounting: Accounting, at_s: int, for_s: float = 0) -> bool:
@@ -126,6 +129,10 @@ def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
 
 def _named(found: list[_Finding]) -> str:
     return some_clauses([str(finding) for finding in found], _NAMED)
+
+
+def _others(found: list[_Finding]) -> str:
+    return f" (and at {plural(len(found) - 1, 'other line')})" if found[1:] else ""
 
 
 def _where(place: Place) -> str:

@@ -65,6 +65,8 @@ def explain_losses(case: Case, losses: list[Loss]) -> dict[str, str] | None:
             sentences.append(_UNSEEN_SYNCS)
         if told[0].leader_after and LOST in _advice(case):
             findings = ()  # replication is asynchronous: the successor may never have received them
+    if told[0].why == EMPTIED:
+        return {"sentence": " ".join(sentences), "next_step": "switch off eviction and expiry for the test's keys"}
     return _with_advice(case, " ".join(sentences), *findings)
 
 
@@ -190,8 +192,17 @@ def _with_advice(case: Case, sentence: str, *findings: str, what: str = "it") ->
             if faults and not any(fault.took_effect and fault.kind in faults for fault in case.faults):
                 continue
             page = {"page": one.page} if one.page else {}
-            return {"sentence": " ".join(filter(None, [sentence, _remedy(one, what), one.documented])), **page}
+            sentence = " ".join(filter(None, [sentence, _remedy(one, what), one.documented]))
+            return {"sentence": sentence, "next_step": _next_step(one), **page}
     return {"sentence": sentence}
+
+
+def _next_step(advice: AdviceInfo) -> str:
+    if advice.known_bug_with:
+        return f"try version {advice.setting} or later"
+    if advice.in_force:
+        return f"do not rely on {advice.setting}, which is only best effort"
+    return f"try {advice.setting}{', which makes it rarer' if advice.best_effort else ''}"
 
 
 def _remedy(advice: AdviceInfo, what: str) -> str:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.data.write_marks import TimedWrite, marks
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
@@ -75,7 +76,7 @@ class Losses:
         if is_foreign:
             self.not_checked += (losses,)
         else:
-            self.undecided = self.undecided or f"no read can show {losses}; {advice}"
+            self.undecided = self.undecided or Advised(f"no read can show {losses}", f"{advice}")
 
     def as_check(self, start_ns: int | None = None) -> Check:
         """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes.

@@ -45,5 +45,6 @@ def marks(kind: str, writes: Iterable[TimedWrite], start_ns: int | None) -> list
             "count": 1 + len(others),
         }
         | ({} if first.acknowledged_ns is None else {"acknowledged_s": seconds(first.acknowledged_ns)})
+        | ({"last_at_s": seconds(max(write.sent_ns for write in (first, *others)))} if others else {})
         for first, *others in groups
     ]

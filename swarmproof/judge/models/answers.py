@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_key_unpacked
@@ -36,7 +37,7 @@ class Answers:
     def wrong(self, kind: str, sentence: str, *proof: Event) -> Check:
         """`kind`: the anomaly in a few words. `proof`: operations that cannot all have been answered rightly."""
         example = {"kind": kind, "sentence": sentence, "operations": [self._shown(event) for event in proof]}
-        return Check(self.name, INVALID, kind, {}, example)
+        return Check(self.name, INVALID, Advised(f"{kind}: {sentence}", in_full=kind), {}, example)
 
     def right(self, reason: str, *not_checked: str) -> Check:
         return Check(self.name, VALID, reason, not_checked=not_checked)
@@ -83,7 +84,7 @@ def judged_apart(
         left_out += tuple(f"{count} of {len(parts)} keys ({reason})" for reason, count in undecided.items())
         checks = decided
     key, worst = max(checks.items(), key=lambda item: SEVERITY[item[1].verdict])
-    found = replace(worst, reason=f"{key}: {worst.reason}", not_checked=left_out)
+    found = replace(worst, reason=prefixed(f"{key}: ", worst.reason), not_checked=left_out)
     if worst.verdict not in (INVALID, UNKNOWN):
         number = f"all {len(parts)}" if len(checks) == len(parts) else f"{len(checks)} of {len(parts)}"
         found.reason = f"{number} keys passed; {found.reason}"

@@ -369,7 +369,7 @@ RULES: Final[dict[str, Rule]] = {
         "Most writes of a ledger, or all from some point on, were neither acknowledged, refused nor found",
         UNKNOWN,
         tolerances=("indeterminate", "unrecovered", OVERLOAD),
-        next_step="if those are refusals, list their status in refused= or call ref.refuse()",
+        next_step="if that is a refusal, list its status in refused= or call ref.refuse()",
     ),
     resources.RACE_KINDS[resources.FIELD_RACE]: Rule(
         DATA,

@@ -22,6 +22,7 @@ from functools import lru_cache
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.advice import Advised
 from swarmproof.records.histories.block_traces import PACKED_PREFIX, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.events import EventLog, RecordedEvent
@@ -264,7 +265,7 @@ class LedgerLog(NamedTuple):
 
     def proof(self, ref: str | None, *, error: str = "") -> None:
         """The reader found this write or, with `error`, did not. One success proves it."""
-        self._note(PROOF, ref, error=error)
+        self._note(PROOF, ref, error=self._with_next_step(error))
 
     def begin_read(self) -> int:
         """Call it before the reader is first called. Returns the number for `end_read` or `fail_read`."""
@@ -283,7 +284,7 @@ class LedgerLog(NamedTuple):
 
         Only a ledger's last record is judged; `how` has what the earlier reads showed.
         """
-        total = 0
+        total, how = 0, how._replace(doubt=self._with_next_step(how.doubt))
         parts = (FOUND, found), (FOUND, (stored or {}).items()), (VALUES, (values or {}).items())
         for what, part in parts:
             items = iter(part)
@@ -294,8 +295,14 @@ class LedgerLog(NamedTuple):
         self.log.flush()
 
     def fail_read(self, number: int, error: str) -> None:
-        self.log.complete(number, FAIL, error=error)
+        self.log.complete(number, FAIL, error=self._with_next_step(error))
         self.log.flush()
+
+    def _with_next_step(self, problem: str) -> str:
+        """Record the advice in a problem of the reader, because a failed event has room only for the whole text."""
+        if next_step := Advised.of(problem).next_step:
+            self._note(DECLARE, LEDGER_FORMAT.stamp({"next_step": next_step}))
+        return str(problem)
 
     def _note(self, what: str, value: Any, *, error: str = "") -> None:
         # `final` keeps these out of the users' operations.

@@ -119,6 +119,15 @@ class FaultPeriod(NamedTuple):
         title = f"{fault.kind} {fault.chosen or fault.target}"
         return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
 
+    @property
+    def kind(self) -> str:
+        """The first of the title's two parts. Exports store the tuple, so it cannot gain fields."""
+        return self.title.partition(" ")[0]
+
+    @property
+    def victims(self) -> str:
+        return self.title.partition(" ")[2]
+
 
 class InjectedStatus(NamedTuple):
     """A status that clients got from a fault. `replaced` counts the replies that it took the place of."""

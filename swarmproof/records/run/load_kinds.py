@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from swarmproof.core.advice import Advised
+
 FAILED_ASSERT: Final = "failed assert"
 UNFINISHED_CHECK: Final = "unfinished check"
 SCRIPT_EXCEPTION: Final = "exception"
@@ -22,4 +24,7 @@ ACCEPTED_ERRORS: Final = "accepted errors"
 SLOW_STOP: Final = "slow stop"
 
 #: Ends the reason of each finding that `SETUP_NOT_REPEATED` puts in doubt.
-SETUP_REMEDY: Final = "users reconnected without repeating the requests of on_start (send them in on_connect)"
+_NO_SETUP: Final = "users reconnected without repeating the requests of on_start"
+SETUP_REMEDY: Final = Advised(
+    _NO_SETUP, "move those requests from on_start to on_connect", in_full=f"{_NO_SETUP} (send them in on_connect)"
+)

@@ -191,6 +191,8 @@ class InvariantOutcome(JsonRecord):
     name: str = "?"
     outcome: str = ""
     message: str = "its record is damaged"
+    #: The advice that the message ends with, if any.
+    next_step: str = ""
     #: The paths that it has read, if it only reads; and its `redirects=`.
     pages: Sequence[str] = ()
     redirects: Sequence[str] = ()

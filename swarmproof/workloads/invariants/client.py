@@ -17,6 +17,7 @@ from urllib.parse import unquote, urlsplit
 
 import requests
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
@@ -200,7 +201,7 @@ def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | Non
     label = redact(f"{sent.method} {urlsplit(asked).path}")
     if status >= 400 or response.is_redirect:
         remedy = "log in with login=, or " if status in _DENIED else ""
-        text = f"{label} returned {status}; {remedy}assert status_code == {status} if that is expected"
+        text = Advised(f"{label} returned {status}", f"{remedy}assert status_code == {status} if that is expected")
         if response.is_redirect:
             return _Use(text, status, _STATUS | _ROUTE | {"headers"}, is_barrier=False)
         return _Use(text, status, _STATUS, is_barrier=status in _DENIED)
@@ -211,7 +212,7 @@ def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | Non
     if not is_read and _has_taken_effect(response, path):
         return None
     path = redact(path)
-    text = f'{label} was redirected to {path}; if that is expected, add redirects=["{path}"] to @invariant'
+    text = Advised(f"{label} was redirected to {path}", f'if that is expected, add redirects=["{path}"] to @invariant')
     # The status of such a page is 200, so a function that merely checks `ok` has relied on it.
     return _Use(text, status, _ROUTE, is_barrier=True, is_read=True)
 
@@ -221,8 +222,9 @@ def _refused_login(response: requests.Response) -> _Use | None:
     status = response.status_code
     if status < 400 or status == 409 or response.history:
         return None
-    text = f"its login got {status} from {redact(urlsplit(response.url).path)}; check the credentials"
-    return _Use(f"{text}, or assert status_code == {status} there", status, _STATUS, is_barrier=True, is_read=True)
+    text = f"its login got {status} from {redact(urlsplit(response.url).path)}"
+    text = Advised(text, f"check the credentials, or assert status_code == {status} there")
+    return _Use(text, status, _STATUS, is_barrier=True, is_read=True)
 
 
 def _has_taken_effect(response: requests.Response, path: str) -> bool:

@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple, TypeVar, overload
 
 import gevent
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
@@ -235,7 +236,9 @@ class _Evaluation:
             if result is None and not __debug__:
                 return UNDECIDED, "Python runs with -O, which removes assertions"
             if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
-                return UNDECIDED, f"it returned a value of type {type(result).__name__}; assert, or return a bool"
+                return UNDECIDED, Advised(
+                    f"it returned a value of type {type(result).__name__}", "assert, or return a bool"
+                )
             outcome, message = (HELD, "") if result is None or result else (VIOLATED, "it returned False")
         doubt = describe(client.error) if client.error else client.doubt(has_held=outcome == HELD)
         return (UNDECIDED, doubt) if doubt else (outcome, message)
@@ -257,7 +260,7 @@ class _Evaluation:
 
     def _time_limit(self) -> contextlib.AbstractContextManager[None]:
         deadline = time.monotonic() + self._declared.timeout_s
-        overdue = f"it did not finish within {self._declared.timeout_s:g} s; see timeout="
+        overdue = Advised(f"it did not finish within {self._declared.timeout_s:g} s", "see timeout=")
         return time_limit(lambda: overdue if time.monotonic() > deadline else "")
 
 
@@ -318,7 +321,8 @@ class InvariantFinalReader(FinalReader):
         return InvariantOutcome(
             name=name,
             outcome=outcome,
-            message=message,
+            message=str(message),
+            next_step=Advised.of(message).next_step,
             pages=sorted(evaluation.client.pages) if evaluation.client.repeatable_reads() else [],
             redirects=list(declared.redirects),
             variables=list(map(redact, hidden)),

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import EventStream, Ints
 from swarmproof.records.histories.block_traces import BlockTrace
@@ -61,10 +62,10 @@ class ReadProblem(Enum):
 
     def describe(self, detail: str, subject: str = "the reader") -> str:
         return {
-            ReadProblem.PROOF_FAILED: f"{subject} was not proved: {detail or 'the proof did not finish'}",
+            ReadProblem.PROOF_FAILED: prefixed(f"{subject} was not proved: ", detail or "the proof did not finish"),
             ReadProblem.NOT_PROVED: f"{subject} was not proved on an acknowledged write",
             ReadProblem.NOT_READ: "there was no final read",
-            ReadProblem.READ_FAILED: f"the final read failed: {detail or 'it did not finish'}",
+            ReadProblem.READ_FAILED: prefixed("the final read failed: ", detail or "it did not finish"),
             ReadProblem.INCOMPLETE: "the record of the final read is incomplete",
             ReadProblem.DOUBTFUL: detail,
         }[self]
@@ -171,9 +172,13 @@ class LedgerHistory:
     read_problem: ReadProblem | None = None
     #: What the reader reported about it.
     problem_detail: str = ""
+    #: The advice that the reader's reports end with.
+    next_steps: list[str] = field(default_factory=list)
 
     def set_problem(self, problem: ReadProblem, detail: str | None = None) -> None:
-        self.read_problem, self.problem_detail = problem, str(detail or "")
+        text = str(detail or "")
+        next_step = next(filter(text.endswith, self.next_steps), "")
+        self.read_problem, self.problem_detail = problem, Advised.of(text, next_step)
         self.problem = problem.describe(self.problem_detail)
 
 
@@ -233,6 +238,9 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
             raise ValueError(f"unknown operation {event.what!r}")
         by_kind[event.what].append(event)
     for event in by_kind[DECLARE]:
+        if next_step := event.value.get("next_step"):
+            ledger.next_steps.append(str(next_step))
+            continue
         if event.value.get("edits"):
             ledger.reads_may_be_stale = bool(event.value.get("reads_may_be_stale"))
             continue

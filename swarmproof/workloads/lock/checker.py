@@ -16,6 +16,7 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.data.loss_counts import end_ns
@@ -173,9 +174,9 @@ def _with_refusals_and_overlaps(found: Check, events: Sequence[Event], asked: As
     if refusals.verdict == INVALID:
         return refusals
     if count := sum(len(list(_overlaps(_grants(own), own))) for own in by_key(events).values()):
-        reason = (
-            f"a lock was granted {plural(count, 'time')} before its holder had released it, and its lease is not "
-            "known; set lease_s, to math.inf if the lock never expires"
+        reason = Advised(
+            f"a lock was granted {plural(count, 'time')} before its holder had released it, and its lease is not known",
+            "set lease_s, to math.inf if the lock never expires",
         )
         return Check(found.name, UNKNOWN, reason, {"overlapping_holds": count})
     if refusals.verdict != VALID:

@@ -13,6 +13,7 @@ import gevent
 import requests
 from gevent.lock import RLock
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
@@ -67,7 +68,7 @@ class Auditor:
     def __init__(self, declared: Declaration, phase: FinalReadPhase, log: EventLog, proving: RLock) -> None:
         self.declared, self.phase, self.log, self.name = declared, phase, log, declared.ledger.name
         self.proof: ResourceProof | None = None
-        self.failure = "the script created no object; check the paths, and use self.client"
+        self.failure = Advised("the script created no object", "check the paths, and use self.client")
         #: By user, the refs from which on each of its logins was used.
         self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)
         #: The first successful creates that were reported: the ref, the scope and the body.
@@ -145,7 +146,7 @@ class Auditor:
         if self.declared.example is not None:
             return self.declared.example(dict(scope))
         if not isinstance(body := with_new_tokens(self._example()[2]), dict):
-            raise BrokenReader("the script's creates have no JSON object as their body; pass example=")
+            raise BrokenReader(Advised("the script's creates have no JSON object as their body", "pass example="))
         # If the server upserts, a repeated id or name would overwrite the script's object.
         for name, value in leaves(body):
             may_be_unique = self._renews_all and (name in self.declared.fields or name.endswith(_NAMES))
@@ -215,7 +216,7 @@ class Auditor:
             return
         self.failure, self._given_login = proof.failure, None
         if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
-            self.failure += "; if the script's first body cannot be sent again, pass example="
+            self.failure = Advised(self.failure, "if the script's first body cannot be sent again, pass example=")
             self._renews_all = True
         if is_last:
             self.phase.say(f"resource {self.name}: not proved: {self.failure}")
@@ -254,7 +255,7 @@ class Auditor:
         assert self.proof is not None
         logins = self._logins_of(self.refs[key])
         if not logins and self.refs[key] in self._acknowledged and self.declared.login is None:
-            raise ReadError(f"the login that created {key} did not reach the reader; pass login=")
+            raise ReadError(Advised(f"the login that created {key} did not reach the reader", "pass login="))
         creator, errors, is_absent = next(iter(logins), None), [], False
         # A user whose creates all failed has no known login, and none of its objects is required.
         given = [self.own_login()] if self.declared.login is not None or not logins else []
@@ -267,9 +268,9 @@ class Auditor:
                 return {name: value for name, value in values.items() if value is not MISSING}
             login.hide_secrets()
             if not self.proof.shows_absence(read):
-                errors.append(f"{read}{'; log in with login=' if read.status in (401, 403) else ''}")
+                errors.append(Advised(str(read), "log in with login=" if read.status in (401, 403) else ""))
             elif creator and (why := self._why_blind(login, creator, key)):
-                errors.append(f"{read}, but the login may have ended, because {why}; log in with login=")
+                errors.append(Advised(f"{read}, but the login may have ended, because {why}", "log in with login="))
             elif login == creator:
                 return None
             else:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.workloads.resources.api import ABSENT, Api, Exchange
 from swarmproof.workloads.resources.documents import (
     MISSING,
@@ -101,7 +102,7 @@ def prove_resource(objects: "Objects", fields: Sequence[str], update: str | None
     try:
         prover.prove(fields)
     except Unproved as error:
-        prover.result.failure, prover.result.failure_status = str(error), error.reply.status
+        prover.result.failure, prover.result.failure_status = error.args[0], error.reply.status
     prover.result.requests = objects.api.requests
     return prover.result
 
@@ -109,8 +110,8 @@ def prove_resource(objects: "Objects", fields: Sequence[str], update: str | None
 class Unproved(Exception):
     """The application did not do what a check would rely on."""
 
-    def __init__(self, what: str, reply: Exchange) -> None:
-        super().__init__(f"{what}: {reply}" if what else str(reply))
+    def __init__(self, what: str, reply: Exchange, next_step: str = "") -> None:
+        super().__init__(Advised(f"{what}: {reply}" if what else str(reply), next_step))
         self.reply = reply
 
 
@@ -171,16 +172,16 @@ class Objects:
         if reply.status == 202 and not self._within_s:
             raise Unproved('the work is asynchronous, which needs a deadline such as within="30s"', reply)
         if (assigned := routes.assigned_in(reply.document)) is None:
-            raise Unproved(f"the response has no {' and '.join(routes.ids)}; set id=", reply)
+            raise Unproved(f"the response has no {' and '.join(routes.ids)}", reply, "set id=")
         values |= assigned
         if (path := routes.item_path(values)) in self.alive:
             self.alive.remove(path)  # it may have existed before
-            raise Unproved("two creates returned one object; example= must return new names", reply)
+            raise Unproved("two creates returned one object", reply, "example= must return new names")
         read = self.read(path, lambda one: one.status == 200)
         if read.status != 200 or not isinstance(read.document, dict):
-            raise Unproved("a new object cannot be read as JSON; check id= and the path", read)
+            raise Unproved("a new object cannot be read as JSON", read, "check id= and the path")
         if not self._is_same(reply, read.document):
-            raise Unproved("the id leads to another object; check id=", read)
+            raise Unproved("the id leads to another object", read, "check id=")
         self.alive.append(path)
         return Object(values, path, body, read)
 

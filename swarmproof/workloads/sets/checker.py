@@ -11,6 +11,7 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.listing import and_more
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.data.loss_checks import SessionlessChecker, check_totals
@@ -46,7 +47,9 @@ def check(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | No
         if len(seen) < len(read.value):
             if surplus := _surplus(read, times_added):
                 return answers.wrong("element twice", f"{where} has {surplus[0]!r} twice", read)
-            ambiguous = ambiguous or f"{where} repeats an element that was added more than once; {_ADD_ONCE}"
+            ambiguous = ambiguous or Advised(
+                f"{where} repeats an element that was added more than once", f"{_ADD_ONCE}"
+            )
         for name in seen - expected:
             add = adds.get(name)
             if add is None:

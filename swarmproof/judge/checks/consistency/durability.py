@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.listing import name_some
 from swarmproof.judge.case import Case
 from swarmproof.judge.claims import NO_LOST_WRITES
@@ -122,17 +123,19 @@ def _with_overwritten_writes(case: Case, writes: str, evidence: dict[str, Any]) 
     advice = "use appends or more keys, so that the final reads can decide"
     if suspect:
         keys = tuple(dict.fromkeys(history.keys[history.key[one.read]] for one in suspect))
-        reason = (
+        reason = Advised(
             f"writes may be lost: from {case.seconds(int(history.call[suspect[0].read])):.2f} s, "
             f"{plural(len(suspect), 'read')} of {plural(len(keys), 'key')} ({name_some(keys)}) missed an "
-            f"acknowledged write that was never read again before it was overwritten; {advice}"
+            f"acknowledged write that was never read again before it was overwritten",
+            f"{advice}",
         )
         return Check(NAME, UNKNOWN, reason, evidence, unknown_keys=keys)
     for fault in faults if case.claim == NO_LOST_WRITES else ():
         if is_unverified_after(case, at_ns := moment_of(fault)):
-            reason = (
+            reason = Advised(
                 f"every write from before the {fault.kind} at {case.seconds(at_ns):.1f} s was overwritten "
-                f"without being read after it; {advice}"
+                f"without being read after it",
+                f"{advice}",
             )
             return Check(NAME, UNKNOWN, reason, evidence)
     unseen = plural(len({one.write for one in missed}), "overwritten write")

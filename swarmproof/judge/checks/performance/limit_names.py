@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo, Values
@@ -70,16 +71,18 @@ def why_ambiguous(operations: Sequence[str], wanted: str) -> str:
     """Ask for the method if requests with several methods have this name; else return ""."""
     found = _matching(operations, wanted)
     choices = " or ".join(f"{{{name}}}" for name in found)
-    return f"{bare_name(wanted)} was requested with several methods; write {choices}" if len(found) > 1 else ""
+    return (
+        Advised(f"{bare_name(wanted)} was requested with several methods", f"write {choices}") if len(found) > 1 else ""
+    )
 
 
 def why_merged(wanted: str | None) -> str:
     """Return why a limit on a redacted name cannot pass; "" for any other name."""
     if HIDDEN not in (wanted or ""):
         return ""
-    return (
-        "a part of its name was hidden as a secret, so the figure may be that of several names, or of another one; "
-        "give the request (with name=), group or metric a name without that part"
+    return Advised(
+        "a part of its name was hidden as a secret, so the figure may be that of several names, or of another one",
+        "give the request (with name=), group or metric a name without that part",
     )
 
 
@@ -105,16 +108,18 @@ def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str
     """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; "" if it can."""
     requests = _matching(store.operations(), wanted)
     if requests and info.kind not in BUILT_IN:
-        return (
-            f"{wanted} names both a {info.kind} and the request {requests[0]}; "
-            f"write {{{METRIC_PREFIX}{wanted}}} or {{{REQUEST_PREFIX}{wanted}}}"
+        return Advised(
+            f"{wanted} names both a {info.kind} and the request {requests[0]}",
+            f"write {{{METRIC_PREFIX}{wanted}}} or {{{REQUEST_PREFIX}{wanted}}}",
         )
     if info.name in store.metrics.incomplete:
-        return f"values of {info.name} were dropped, because the script has too many metrics; use fewer names"
+        return Advised(
+            f"values of {info.name} were dropped, because the script has too many metrics", "use fewer names"
+        )
     if info.is_mixed:
         return f"{info.name} was recorded with different units or kinds"
     if figure == "sum" and info.kind != METRIC:
-        return f"only a Metric has a sum; limit the mean or the count of {info.name}"
+        return Advised("only a Metric has a sum", f"limit the mean or the count of {info.name}")
     if figure == "unknown_ratio" or (figure == "fail_ratio" and info.kind != GROUP):
-        return f"{info.name} has no {figure}; limit that of its requests"
+        return Advised(f"{info.name} has no {figure}", "limit that of its requests")
     return ""

@@ -17,6 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from swarmproof.core.advice import prefixed
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.judge.checks.performance.limit_names import find_metric, name_note
 from swarmproof.records.durations import UNITS_S, parse_duration_s
@@ -159,7 +160,7 @@ class Result(NamedTuple):
 
     @classmethod
     def unknown(cls, limit: Limit, why: str, measured: float | None = None) -> "Result":
-        return cls(measured, None, f"{limit.left} is unknown: {why}")
+        return cls(measured, None, prefixed(f"{limit.left} is unknown: ", why))
 
 
 def read_limit(left: str, right: str) -> Limit:

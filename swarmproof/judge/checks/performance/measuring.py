@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_ambiguous, why_unusable
 from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, PERCENTILES, RATIOS, TOTALS, Limit, Stretch
 from swarmproof.records.durations import UNITS_S
@@ -178,9 +179,13 @@ def why_inapplicable(store: LatencyStore, limit: Limit) -> str:
     if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
         return why or _why_rate_is_ambiguous(limit, info)
     if info.is_time and limit.unit not in UNITS_S:
-        return f"{info.name} is a time; give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
+        return Advised(
+            f"{info.name} is a time", f"give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
+        )
     if not info.is_time and limit.unit is not None:
-        return f'{info.name} is not a time; write the limit without a unit, or give the Metric one, such as unit="ms"'
+        return Advised(
+            f"{info.name} is not a time", 'write the limit without a unit, or give the Metric one, such as unit="ms"'
+        )
     return ""
 
 

@@ -11,6 +11,8 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from swarmproof.core.advice import Advised
+from swarmproof.core.advice import joined as joined_texts
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits
 from swarmproof.judge.checks.performance.evidence import (
@@ -66,8 +68,10 @@ def check(case: "Case") -> Check:
         missed.append(f"the run was aborted because {load.aborted}")
     if missed:
         verdict, reason = MISSED, f"{evidence['missed'] or 1} of {len(rows)} thresholds failed: {'; '.join(missed)}"
+        first = joined_texts(missed)
+        reason = Advised(first.sentence, first.next_step, in_full=reason)
     elif undecided := [result.text for _, result in results if result.holds is None]:
-        verdict, reason = UNKNOWN, "; ".join(undecided)
+        verdict, reason = UNKNOWN, joined_texts(undecided)
     else:
         verdict, reason = VALID, f"{len(rows)} of {len(rows)} thresholds passed{''.join(dict.fromkeys(notes))}"
     examined = Examined(sum(store.measured().outcomes()[:3]), "requests")

@@ -7,6 +7,7 @@ from typing import Final
 
 import numpy as np
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories import ledgers as records
@@ -40,13 +41,13 @@ def nothing_acknowledged(audit: Audit) -> Iterator[Doubt]:
 
 def _why_unacknowledged(writes: Writes) -> str:
     if not writes.refs:
-        return "no write was recorded; wrap the requests in the ledger's write()"
+        return Advised("no write was recorded", "wrap the requests in the ledger's write()")
     indeterminate, refused = (grouped(writes.outcomes.count(outcome)) for outcome in (INDETERMINATE, REFUSED))
     text = f"no write was acknowledged ({indeterminate} indeterminate, {refused} refused), for example"
     for row, ref in enumerate(writes.refs):
         trace = writes.trace(row)
         if writes.causes.get(ref) in _UNDECIDED_OUTSIDE_FAULTS or not (trace.has_failure or trace.exception):
-            return f"{text} {trace.advice()}"
+            return prefixed(f"{text} ", trace.advice())
     return f"{text} {writes.trace(0)}"
 
 
@@ -64,11 +65,11 @@ def undecided_writes(audit: Audit) -> Iterator[Doubt]:
     ]
     if traces:
         text = f"{plural(len(traces), 'missing write')} may be lost: only the script can tell the outcome of"
-        yield Doubt(Cause.UNDECIDED, f"{text} {traces[0].advice()}", doubtful)
+        yield Doubt(Cause.UNDECIDED, prefixed(f"{text} ", traces[0].advice()), doubtful)
     refused = {ref for ref, cause in writes.causes.items() if cause in (records.REFUSED_LAST, records.CONTRADICTED)}
     if refused and (rows := [row for row, ref in enumerate(writes.refs) if ref in refused and counted.copies[row]]):
         text = f"{plural(len(rows), 'existing write')} may have been refused, for example"
-        yield Doubt(Cause.UNDECIDED, f"{text} {writes.trace(rows[0]).advice()}")
+        yield Doubt(Cause.UNDECIDED, prefixed(f"{text} ", writes.trace(rows[0]).advice()))
 
 
 def _doubtful_losses(writes: Writes, lost: list[Finding], is_found: Bools) -> list[Finding]:

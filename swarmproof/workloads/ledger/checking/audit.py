@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
@@ -71,9 +72,9 @@ class Audit:
             return f"the ref {Counter(refs).most_common(1)[0][0]!r} was used for several writes"
         # A correct reader finds nothing if the run has separated the folder that it reads from the one that is written.
         if ledger.read_problem is ReadProblem.PROOF_FAILED and asked.split_folders:
-            return (
-                f"the reader was not proved, possibly because swarmproof split a folder: {asked.split_folders[0]}; "
-                f"mount the outer folder in both services; otherwise: {ledger.problem_detail}"
+            return Advised(
+                f"the reader was not proved, possibly because swarmproof split a folder: {asked.split_folders[0]}",
+                f"mount the outer folder in both services; otherwise: {ledger.problem_detail}",
             )
         if asked.lost_workers and not ledger.problem and any(step.kind != SAW for step in self.steps):
             return f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes, which may be edits"
@@ -89,7 +90,7 @@ class Audit:
             required[released] = np.maximum(required[released], INDETERMINATE)
         counted = replace(tally(self.writes, required, read), released=released)
         if counted.is_ambiguous:
-            return "the reader's values match both refs and ids; use refs that cannot be mistaken for ids"
+            return Advised("the reader's values match both refs and ids", "use refs that cannot be mistaken for ids")
         self.tally, final = counted, read.as_step()
         for kind, mask in zip(WRITE_KINDS, (counted.lost, counted.duplicated, counted.refused_present), strict=True):
             rows = np.flatnonzero(mask)

@@ -17,7 +17,7 @@ from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
 from swarmproof.workloads.ledger.checking.findings import Cause, Doubt, conclude
 from swarmproof.workloads.ledger.checking.resource_checks import resource_checks, resource_doubts
-from swarmproof.workloads.ledger.checking.summary import as_check
+from swarmproof.workloads.ledger.checking.summary import as_check, with_finding
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
 
 
@@ -50,7 +50,8 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
         conclusion = conclude(audit.findings, _doubts_about(audit))
         leaders[name] = audit, conclusion.gap
         check = as_check(audit, conclusion)
-        checks += resource_checks(audit, conclusion, check) if audit.ledger.resource else [check]
+        check, *races = resource_checks(audit, conclusion, check) if audit.ledger.resource else [check]
+        checks += [with_finding(audit, conclusion, check), *races]
     return checks
 
 

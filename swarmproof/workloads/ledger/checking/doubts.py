@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import CHANGE, SAW
@@ -47,7 +48,7 @@ def of_leader(audit: Audit) -> Iterator[Doubt]:
     how, count = leader.how, audit.orphans.without_id
     if how.unmatched is not None and count > (room := how.foreign if how.has_baseline else how.unmatched):
         text = f"it has {plural(count, 'write')} without an id, but {leader.name} has only {plural(room, 'new row')}"
-        yield Doubt(Cause.LEADER, f"{text} for them; have the reader of {leader.name} return refs")
+        yield Doubt(Cause.LEADER, Advised(f"{text} for them", f"have the reader of {leader.name} return refs"))
 
 
 def injected(audit: Audit) -> Iterator[Doubt]:
@@ -67,7 +68,7 @@ def injected(audit: Audit) -> Iterator[Doubt]:
     if statuses := [*{finding.row: status for finding, status in doubtful.items()}.values(), *audit.reopened]:
         text = f"{plural(len(statuses), 'write')} cannot be judged: a fault injected status {statuses[0]}"
         remedy = "take it out of refused= and acknowledged=, or inject another status"
-        yield Doubt(Cause.INJECTED, f"{text}, which the script takes for an outcome; {remedy}", doubtful)
+        yield Doubt(Cause.INJECTED, Advised(f"{text}, which the script takes for an outcome", f"{remedy}"), doubtful)
 
 
 def missing_setup(audit: Audit) -> Iterator[Doubt]:
@@ -90,7 +91,7 @@ def missing_setup(audit: Audit) -> Iterator[Doubt]:
     if doubtful := list(filter(is_in_doubt, audit.of(LOST, LOST_EDITS, CAME_BACK, WRONG_CONTENTS, STALE_READS))):
         counts = Counter("missing write" if finding.kind == LOST else "wrong value" for finding in doubtful)
         what = " and ".join(plural(count, noun) for noun, count in counts.items())
-        yield Doubt(Cause.MISSING_SETUP, f"{what} cannot be judged: {SETUP_REMEDY}", doubtful)
+        yield Doubt(Cause.MISSING_SETUP, prefixed(f"{what} cannot be judged: ", SETUP_REMEDY), doubtful)
 
 
 def unconfirmed_values(audit: Audit) -> Iterator[Doubt]:
@@ -100,11 +101,13 @@ def unconfirmed_values(audit: Audit) -> Iterator[Doubt]:
     if finding := edits.unproved:
         who = "saw() was never given" if finding.read.kind == SAW else "the reader never returned"
         what = "a value" if finding.field == WHOLE else f"a value of {finding.field!r}"
-        yield Doubt(
-            Cause.UNPROVED_FIELD,
+        text = (
             f"{who} {what} that was written; for {finding.key} it had {label_of(finding.seen)} instead of "
-            f"{label_of(finding.written)}; either the application does not keep it, or it is read in another form",
+            f"{label_of(finding.written)}"
         )
+        in_full = f"{text}; either the application does not keep it, or it is read in another form"
+        remedy = "read the value in the form in which it is written, or see why it is not stored"
+        yield Doubt(Cause.UNPROVED_FIELD, Advised(text, remedy, in_full=in_full))
     if edits.values.unseen_edits and not edits.values.seen_edits and not audit.leader:
-        text = "every edit was replaced or deleted before a read showed it; keep some, or call saw()"
+        text = Advised("every edit was replaced or deleted before a read showed it", "keep some, or call saw()")
         yield Doubt(Cause.UNSEEN_EDITS, text)

@@ -11,6 +11,7 @@ from typing import Final
 
 import numpy as np
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, OutsideRequests
 from swarmproof.workloads.ledger.checking import old_untracked
@@ -80,14 +81,14 @@ class _Excuses:
         """Without a request, the cause is the blocks whose keys the reader does not know."""
         chosen, block = set(keys), f"{self._effect}() block"
         self._open = {key: at_ns for key, at_ns in self._open.items() if key not in chosen}
-        text = f'{request} was sent outside a {block}; use one, or add harmless=["{request}"]'
+        text = Advised(f"{request} was sent outside a {block}", f'use one, or add harmless=["{request}"]')
         if not request and self._audit.edits:
             blocks = plural(self._audit.edits.unmatched[self._effect], block)
-            text = f"{blocks} named no entry that the reader lists; pass the ref, or assign() the id"
+            text = Advised(f"{blocks} named no entry that the reader lists", "pass the ref, or assign() the id")
         if chosen and self._effect == DELETE:
-            text = f"{plural(len(chosen), 'missing write')} may have been deleted: {text}"
+            text = prefixed(f"{plural(len(chosen), 'missing write')} may have been deleted: ", text)
         elif chosen:
-            text = f"{entries(len(chosen))} with other contents may have been changed: {text}"
+            text = prefixed(f"{entries(len(chosen))} with other contents may have been changed: ", text)
         return Doubt(Cause.OUTSIDE_EDIT, text, [finding for finding in self._findings if finding.key in chosen])
 
     def _named_by(self, kind: OutsideRequests) -> list[str]:

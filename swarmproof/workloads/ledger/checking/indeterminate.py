@@ -5,6 +5,7 @@ from typing import Final
 
 import numpy as np
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools
@@ -104,7 +105,7 @@ def _unexplained(name: str, what: str, example: BlockTrace, *, is_stalled: bool)
     if not is_stalled:
         return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
     remedy = "if that is a refusal, list its status in refused= or call ref.refuse()"
-    return Observation(STALLED_LEDGER, name, f"{name}: it stopped working: {text}; {remedy}")
+    return Observation(STALLED_LEDGER, name, Advised(f"{name}: it stopped working: {text}", f"{remedy}"))
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:

@@ -5,12 +5,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.redaction import redact
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.kinds import RACE
+from swarmproof.judge.kinds import DUPLICATES, RACE
+from swarmproof.judge.questions import DATA, Finding
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.judge.weighing import without_accusations
+from swarmproof.judge.weighing import weigh, without_accusations
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.records.run.observations import Observation
@@ -65,7 +67,7 @@ def resource_doubts(audit: Audit) -> Iterator[Doubt]:
         why = problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
     elif excuses and not why and any(finding.kind != STALE_READS for finding in findings):
         why = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
-        why += f'; if it removes nothing, add harmless=["{min(excuses)}"]'
+        why = Advised(why, f'if it removes nothing, add harmless=["{min(excuses)}"]')
     if why:
         yield Doubt(Cause.UNRELIABLE_RESOURCE, why, findings)
     else:
@@ -75,7 +77,7 @@ def resource_doubts(audit: Audit) -> Iterator[Doubt]:
 def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
     if facts.suspects:
         path, why = min(facts.suspects.items())
-        yield f"{plural(len(facts.suspects), 'object')} may be lost or wrong, such as {redact(path)}: {why}"
+        yield prefixed(f"{plural(len(facts.suspects), 'object')} may be lost or wrong, such as {redact(path)}: ", why)
     unread, total = deleted_unread(facts, audit.asked), len(set(filter(None, audit.writes.ids)))
     if unread and 2 * len(facts.released) <= total:  # deletions count by creates, of which a path may have several
         total = audit.writes.outcomes.count(ACKNOWLEDGED)
@@ -174,12 +176,10 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
     if not (count := len(copies - unanswered)):
         return check
     text = f"{plural(count, 'create')} took effect more than once: the list has their values under further ids"
-    return replace(
-        check,
-        verdict=INVALID,
-        reason=f"{check.reason}, and {text}" if check.verdict == INVALID else f"{name}: {text}",
-        evidence=check.evidence | {"duplicated": count, "duplicated_writes": count},
-    )
+    check = replace(check, evidence=check.evidence | {"duplicated": count, "duplicated_writes": count})
+    if check.verdict == INVALID:
+        return replace(check, reason=f"{check.reason}, and {text}")
+    return weigh(replace(check, findings=(Finding(DATA, DUPLICATES, name, INVALID, f"{name}: {text}"),)))
 
 
 def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
@@ -231,7 +231,7 @@ def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
     if lost := result.get("lost"):  # no waiver of a race covers this
         text = f"an object was created and never deleted, but is gone, so a write was lost or the login ended: {lost}"
         check.evidence["lost_object"] = lost
-        check.verdict, check.reason = UNKNOWN, f"{name}: {subject}: {text}"
+        check = weigh(replace(check, findings=(Finding(DATA, RACE, name, UNKNOWN, f"{name}: {subject}: {text}"),)))
     elif pairs < notes.MIN_PAIRS and not violations:
         check.reason = (
             f"{name}: {subject}: only {counted} of {result['tried']} counted, and {notes.MIN_PAIRS} are needed"

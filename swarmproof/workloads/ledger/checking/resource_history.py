@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
@@ -151,7 +152,7 @@ class _Narrowing:
                 if removes:
                     path.reads_until_ns = min(path.reads_until_ns, outcome.request.call_ns)
                 elif outcome.is_affected:
-                    self._facts.suspects[path.key] = f"{describe(link)}; {advice(link)}"
+                    self._facts.suspects[path.key] = Advised(f"{describe(link)}", f"{advice(link)}")
         for key in links.acted_on & self._paths.keys():
             self._paths[key].reads_until_ns = 0
         self._facts.expiries = links.expiries
@@ -171,7 +172,7 @@ class _Narrowing:
         self._leave_out(path, why, what="")
         self._facts.released.add(path.key)
         if is_doubtful and self._ledger.read and path.final is None and not path.edits(DELETE):
-            self._facts.suspects[path.key] = f"{why}; check those with a Ledger"
+            self._facts.suspects[path.key] = Advised(f"{why}", "check those with a Ledger")
 
     def _check_edits(self, path: PathHistory) -> None:
         facts, moving = self._facts, self._facts.proof.get("moving")
@@ -181,7 +182,9 @@ class _Narrowing:
             is_doubtful, _, why = min(path.removals)
             self._release(path, why, is_doubtful=is_doubtful)
         if path.key not in facts.released and path.may_be_upserted():
-            facts.doubt = f"two creates returned {path.key}; if a create is an upsert, send new names, as from text()"
+            facts.doubt = Advised(
+                f"two creates returned {path.key}", "if a create is an upsert, send new names, as from text()"
+            )
         if moving and any(only_fields(step.values, moving) for step in path.steps if step.kind == CHANGE):
             self._release(path, "a field that moves the object was sent")
         elif path.has_overlap():
@@ -204,7 +207,7 @@ class _Narrowing:
         elif latest and (path.final is not None if self._ledger.read else ACKNOWLEDGED not in latest):
             facts.left_behind.append(path.key)
             if deletions and path.key in facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
-                facts.suspects[path.key] = f"{notes.QUERY}; check those with a Ledger"
+                facts.suspects[path.key] = Advised(f"{notes.QUERY}", "check those with a Ledger")
 
     def _narrowed(self, path: PathHistory) -> Iterable[Step]:
         facts, proof = self._facts, self._facts.proof

@@ -5,9 +5,12 @@ from typing import Any, Final
 
 import numpy as np
 
+from swarmproof.core.advice import prefixed
 from swarmproof.judge.checker import examined_of
+from swarmproof.judge.kinds import LOST_WRITES, UNREAD_DATA
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, lasting, plural, share
+from swarmproof.judge.weighing import stating
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead
 from swarmproof.records.run.observations import Observation
@@ -46,7 +49,7 @@ def as_check(audit: Audit, conclusion: Conclusion) -> Check:
     return Check(
         f"{LEDGER} {audit.name}",
         conclusion.verdict,
-        f"{audit.name}: {reason}",
+        prefixed(f"{audit.name}: ", reason),
         facts,
         example,
         examined=examined_of(facts["acknowledged_writes"], what, (), period, audit.asked),
@@ -54,6 +57,22 @@ def as_check(audit: Audit, conclusion: Conclusion) -> Check:
         observations=tuple(_observations(audit, conclusion, facts)),
         family=LEDGER,
     )
+
+
+def with_finding(audit: Audit, conclusion: Conclusion, check: Check) -> Check:
+    """State what the judge cannot tell from the counts of lost and duplicated writes, which it words itself."""
+    ledger, found = audit.ledger, {kind for kind, proven in conclusion.proven.items() if proven}
+    if check.verdict == UNKNOWN and audit.tally is None:
+        return stating(check, kind=UNREAD_DATA, subject=ledger.follows or audit.name)
+    if check.verdict != INVALID or check.findings:
+        return check
+    if LOST in found and (ledger.follows or ledger.within_s):
+        return stating(check, next_step="retry work that was interrupted, or raise within= if it is only slow")
+    if found <= {LOST, DUPLICATED, kinds.STALE_READS}:
+        return check
+    if found & {LOST, kinds.LOST_EDITS, kinds.CAME_BACK}:
+        return stating(check, kind=LOST_WRITES)
+    return stating(check, kind=LEDGER if kinds.WRONG_CONTENTS in found else records.REFUSED_ENTRIES)
 
 
 def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
@@ -266,7 +285,7 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
     yield from _late_entries(audit)
     yield from _edit_observations(audit, conclusion.proven.get(kinds.STALE_READS, ()))
     if undecided := conclusion.doubt(Cause.UNDECIDED):
-        yield Observation(records.UNDECIDED_WRITES, name, f"{name}: {undecided.text}")
+        yield Observation(records.UNDECIDED_WRITES, name, prefixed(f"{name}: ", undecided.text))
     elif not audit.ledger.follows and facts["acknowledged"]:
         existed = audit.tally.copies > 0
         existed[list(audit.tally.released)] = True

@@ -8,6 +8,7 @@ from typing import Final
 import gevent
 from gevent.event import Event
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.load.fleet.recording.observers import observing
@@ -42,9 +43,9 @@ def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot) -> str:
             f"{text}; lookup= returned {redact(repr(next(iter(snapshot.stored.values())))):.60}, which is not its ref"
         )
     if snapshot.first_rows:
-        return (
-            f"{text}, among {snapshot.rows} values such as {redact(repr(snapshot.first_rows[0])):.60}; "
-            "it must return the refs, or the ids given to ref.assign(), from every page"
+        return Advised(
+            f"{text}, among {snapshot.rows} values such as {redact(repr(snapshot.first_rows[0])):.60}",
+            "it must return the refs, or the ids given to ref.assign(), from every page",
         )
     return text
 

@@ -15,6 +15,7 @@ import gevent
 import locust  # noqa: F401  (it must patch ssl before requests imports it)
 import requests
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.observers import observing
 from swarmproof.workloads.ledger.readers.read_trace import Trace
@@ -188,7 +189,9 @@ class ReadClient(requests.Session):
         label = f"{method} {url.partition('?')[0]}"
         if not url.lower().startswith(("http://", "https://")):
             if not self.base_url.startswith("http"):
-                raise BrokenReader(f"{label}: the users have no single HTTP host; pass host= or use a full URL")
+                raise BrokenReader(
+                    Advised(f"{label}: the users have no single HTTP host", "pass host= or use a full URL")
+                )
             url = f"{self.base_url}/{url.removeprefix('/')}"
         while True:
             try:
@@ -201,8 +204,8 @@ class ReadClient(requests.Session):
                 self.trace.add(response, is_streamed=bool(options.get("stream")))
                 if not self._is_error(status):
                     return response
-                hint = "; log in with login=" if status in _DENIED else ""
-                error = ReadError(f"{label} returned {status}{hint}", status)
+                hint = "log in with login=" if status in _DENIED else ""
+                error = ReadError(Advised(f"{label} returned {status}", hint), status)
             if method not in ("GET", "HEAD") or error.status in _DENIED or time.monotonic() >= self.retry_until:
                 self.error = error
                 raise error
@@ -259,9 +262,10 @@ def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
 
 def describe(error: BaseException) -> str:
     """One line without secrets, with the place in the user's code."""
-    text = " ".join(redact(str(error)).split())[:_MAX_MESSAGE]
+    message = error.args[0] if error.args and isinstance(error.args[0], Advised) else Advised(str(error))
+    text = " ".join(redact(message.sentence).split())[:_MAX_MESSAGE]
     if isinstance(error, ReadError | BrokenReader):
-        return text
+        return Advised(text, redact(message.next_step))
     frames = traceback.extract_tb(error.__traceback__)
     own = [frame for frame in frames if frame.filename.endswith(".py") and not frame.filename.startswith(_LIBRARIES)]
     place = f" ({Path(own[-1].filename).name}:{own[-1].lineno})" if own else ""

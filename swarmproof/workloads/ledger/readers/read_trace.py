@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+from swarmproof.core.advice import Advised
 from swarmproof.workloads.resources.documents import leaves
 
 _MAX_PAGE_BYTES: Final = 4 << 20
@@ -47,18 +48,20 @@ class Trace:
 
     def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> str:
         if unusual := self.redirects - usual_redirects:
-            return f"the reader was redirected to {min(unusual)}, unlike in its proof; has its session ended?"
+            return Advised(
+                f"the reader was redirected to {min(unusual)}, unlike in its proof", "has its session ended?"
+            )
         if is_list and self.last_status >= 400 and self.last_status not in (404, 416):
             return f"the reader stopped at a response with status {self.last_status}, so its list may be incomplete"
         return ""
 
     def why_repeated(self, duplicates: Sequence[str]) -> str:
         if any(value.encode() in self._repeated_body for value in duplicates):
-            return "the reader fetched the same page twice; does the API number its pages from 1?"
+            return Advised("the reader fetched the same page twice", "does the API number its pages from 1?")
         size = self.repeats[0] if self.repeats else 0
         is_regular = all(at == size * page for page, at in enumerate(self.repeats[:-1], 1))
         if duplicates and size > 2 and is_regular and max(2, self.responses - 2) <= len(self.repeats) < self.responses:
-            return "each page began with the last value of the page before; the reader must skip it"
+            return Advised("each page began with the last value of the page before", "the reader must skip it")
         return ""
 
     def end_of_list(self, response: Any, rows: int) -> tuple[str, bool, list[int]]:

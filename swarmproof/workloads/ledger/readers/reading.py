@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 import gevent
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.observers import bypass_faults
@@ -227,9 +228,10 @@ class FinalRead:
     def record(self, log: LedgerLog, number: int) -> None:
         snapshot = self.snapshot
         if old := (self.reader.baseline & snapshot.found.keys()) - {one.ref for one in self._edits.adopted}:
-            self.error = (
+            self.error = Advised(
                 f"the reader listed {len(old)} of this test's refs or ids, such as {redact(repr(min(old))):.60}, "
-                "before the load began, so old rows cannot be told from new ones; use the refs that write() generates"
+                "before the load began, so old rows cannot be told from new ones",
+                "use the refs that write() generates",
             )
         if not self.reader.is_proved:  # a short test may end before the proof
             edited = [one for one in self._writes if one.ref in self._edits.optional]
@@ -239,7 +241,9 @@ class FinalRead:
             elif edited and not (self._expected or self.error):
                 log.proof(
                     None,
-                    error=f"it found no entry before all had been deleted, among {snapshot.rows} values; keep some",
+                    error=Advised(
+                        f"it found no entry before all had been deleted, among {snapshot.rows} values", "keep some"
+                    ),
                 )
             else:
                 log.proof(None, error=self.error or why_unproved(self._expected, snapshot))
@@ -330,7 +334,9 @@ class FinalRead:
 
     def _why_still_changing(self) -> str:
         if self._first_at < self._changed_at > self._last_at - CONFIRM_S and not self._within_s:
-            return f"the result was still changing after {SETTLE_S:g} s; set within= if the work is asynchronous"
+            return Advised(
+                f"the result was still changing after {SETTLE_S:g} s", "set within= if the work is asynchronous"
+            )
         return ""
 
     def _why_cut_off(self) -> str:
@@ -345,7 +351,9 @@ class FinalRead:
         ended_ns = max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS)
         if max(missing) < ended_ns or any(min(arrived) + _REORDERED_NS < at_ns < ended_ns for at_ns in missing):
             return ""
-        return "the last writes are missing, and none arrived after the load; if a user receives them, use listen="
+        return Advised(
+            "the last writes are missing, and none arrived after the load", "if a user receives them, use listen="
+        )
 
 
 def _counted(values: Collection[str]) -> list[int | str]:

@@ -1,0 +1,65 @@
+"""Relates the lost writes of any workload to the faults, for the finding that heads the result."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from swarmproof.judge.case import Case
+from swarmproof.judge.kinds import LOST_WRITES
+from swarmproof.judge.questions import INVALID, LostWrites
+from swarmproof.judge.verdict import Check, Examined, grouped
+from swarmproof.judge.weighing import findings_of, stating
+from swarmproof.records.run.faults import FaultPeriod
+
+#: The kinds of mark that count as lost writes.
+_LOST: Final = ("lost", "lost_edits", "came_back", "wrong_contents")
+#: Losses lead up to a fault if the last is so recent: in seconds or, with slow users, in mean pauses between writes.
+_RECENT_S: Final = 2.0
+_RECENT_PAUSES: Final = 3
+_ENDINGS: Final = {"kill": "was killed", "term": "was stopped", "power": "lost power"}
+
+
+def with_loss_times(check: Check, case: Case) -> Check:
+    """Return a weighed check with `Finding.loss`. One that has stated its finding keeps that sentence."""
+    facts, examined = check.evidence, check.examined or Examined(0)
+    lost, acknowledged = facts.get("lost_writes"), facts.get("acknowledged_writes")
+    if check.verdict != INVALID or not (isinstance(lost, int) and isinstance(acknowledged, int)):
+        return check
+    if (finding := findings_of(check)[0]).kind != LOST_WRITES:
+        return check
+    loss, when = LostWrites(lost, acknowledged, examined.what, bool(facts.get("lost_at_least"))), ""
+    marks = [mark for mark in facts.get("marks", ()) if mark["kind"] in _LOST]
+    pause_s = ((examined.to_s or 0) - (examined.from_s or 0)) / max(acknowledged, 1)
+    if sum(mark["count"] for mark in marks) == lost and (found := _fault_of(marks, pause_s, case)):
+        fault, before_s = found
+        loss = replace(loss, fault=fault.title, fault_kind=fault.kind, before_s=before_s)
+        when = f" around the fault {fault.title}"
+        if before_s is not None and fault.kind in _ENDINGS:
+            ending = _ENDINGS[fault.kind]
+            when = f" when {fault.victims} {ending.replace('was', 'were') if ',' in fault.victims else ending}"
+    if check.findings:
+        return stating(check, loss=loss)
+    sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(acknowledged)} {loss.what}"
+    sentence += f" {'was' if lost == 1 else 'were'} lost{when}"
+    if duplicated := facts.get("duplicated_writes"):
+        sentence += f", and {grouped(duplicated)} took effect more than once"
+    return stating(check, loss=loss, sentence=f"{finding.subject}: {sentence}" if finding.subject else sentence)
+
+
+def _fault_of(
+    marks: Sequence[Mapping[str, Any]], pause_s: float, case: Case
+) -> tuple[FaultPeriod, float | None] | None:
+    """Return the only fault that all these writes lead up to or fall into, and `LostWrites.before_s`."""
+    times = [mark.get("acknowledged_s", mark["at_s"]) for mark in marks]
+    last_sent_s = max(mark.get("last_at_s", mark["at_s"]) for mark in marks)
+    until_s = max(*times, last_sent_s) + max(_RECENT_S, _RECENT_PAUSES * pause_s)
+
+    def end_s(fault: FaultPeriod) -> float:
+        return float("inf") if fault.healed_ns is None else case.seconds(fault.healed_ns)
+
+    begun = (fault for fault in case.fault_periods if case.seconds(fault.requested_ns) <= until_s)
+    near = [fault for fault in begun if end_s(fault) >= min(times)]
+    if len(near) != 1 or last_sent_s > end_s(near[0]):
+        return None
+    effect_s = round(case.seconds(near[0].effect_ns), 3)
+    return near[0], round(max(0.0, effect_s - min(times)), 3) if last_sent_s <= effect_s else None
