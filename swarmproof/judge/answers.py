@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.kinds import DEATHS, NOTHING_EXAMINED, SYMPTOMS, TOLERATED, default_next_step
+from swarmproof.judge.observations.rules import RULES
 from swarmproof.judge.questions import (
     DATA,
     FAILING,
@@ -165,7 +166,8 @@ def _follows_from(finding: Finding, cause: Finding) -> bool:
         return False
     if finding.kind == cause.kind:  # two checks have seen the same thing
         subjects = {finding.subject, cause.subject} - {""}
-        return finding.check != cause.check and len(subjects) < 2 and not finding.loss
+        is_general = finding.effect == UNKNOWN and finding.kind in RULES  # such as a load that tested no invariant
+        return finding.check != cause.check and (is_general or len(subjects) < 2) and not finding.loss
     # A remedy of its own, such as a login for the reader, shows a cause of its own, unless the service is down.
     has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
     is_separate = has_remedy and finding.question in (REPLIES, DATA) and cause.kind not in DEATHS

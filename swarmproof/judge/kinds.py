@@ -21,6 +21,7 @@ RACE: Final = "race"
 
 LOST_WRITES: Final = "lost writes"
 DUPLICATES: Final = "duplicates"
+RECOVERY_LIMIT: Final = "recovery limit"
 UNREAD_DATA: Final = "unread data"
 SHARED_KEYS: Final = "shared keys"
 INJECTED_STATUS: Final = "injected status"
@@ -76,7 +77,7 @@ KINDS: Final[dict[str, Kind]] = {
         "make the writes that it covers one transaction, with a lock or a constraint",
         "run without faults until the invariant's function passes",
     ),
-    UNREAD_DATA: Kind(DATA, "", "run without faults until the data can be read back, and see the server's log"),
+    UNREAD_DATA: Kind(DATA, "", "get the final reads to work in a run without faults, and see the server's log"),
     SHARED_KEYS: Kind(DATA, "", "give each cluster and workload separate keys that begin with self.keys.prefix"),
     INJECTED_STATUS: Kind(DATA, "", "inject a status that the client does not take for a refusal"),
     "final state": Kind(DATA, "", _READ_BACK),
@@ -86,6 +87,11 @@ KINDS: Final[dict[str, Kind]] = {
         LIMITS,
         "see in the report's timeline when it was missed, then fix that or relax the limit",
         "run longer, and limit only names and figures that the report shows",
+    ),
+    RECOVERY_LIMIT: Kind(
+        LIMITS,
+        "shorten the restart, the failover or the clients' timeouts, or relax the limit",
+        "add users or shorten their waits, so that the outage is timed more exactly",
     ),
     "targets": Kind(TEST, "", "point `host`, the script's URLs and any proxy at the plan's targets"),
     "faults": Kind(TEST, "", "inject the fault later, on a target that is busy then, or add users"),
@@ -109,7 +115,7 @@ _OF_FAILURES: Final = frozenset(
 _UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY})
 DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
-_OF_OUTAGES: Final = DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds"}
+_OF_OUTAGES: Final = DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds", RECOVERY_LIMIT}
 
 #: For a kind that fails a run, the kinds that it brings about. Of two that are equally bad, the earlier is the cause.
 SYMPTOMS: Final[dict[str, frozenset[str]]] = {
@@ -120,7 +126,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
         sorted(DEATHS), _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SCRIPT_EXCEPTION, "faults"}
     ),
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
-    **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS}),
+    **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
     "protocol": frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     STALLED_LEDGER: frozenset({UNTESTED_INVARIANTS}),
     HARNESS_ERROR: frozenset({NOTHING_EXAMINED}),

@@ -1,5 +1,6 @@
 """Derives findings from a verdict.json of a release up to 0.2.0, which has only checks and their sentences."""
 
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
@@ -12,6 +13,7 @@ from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 
 _UNREADABLE: Final = (KeyError, TypeError, ValueError, OverflowError)
+_SETTING: Final = re.compile(r"`([^`]+)` (?:prevents|is best effort)")
 _RULED_OUT: Final = {VALID: (INVALID, UNKNOWN), UNKNOWN: (INVALID,), INVALID: ()}
 
 
@@ -38,6 +40,9 @@ def _check(stored: Mapping[str, Any], observations: list[dict[str, Any]]) -> Che
     with suppress(*_UNREADABLE):
         check.examined = None if check.rulings else check.examined
         check.examined = Examined(int(stored["examined"]["operations"]))
+    with suppress(*_UNREADABLE):
+        if setting := _SETTING.search(stored["explanation"]["sentence"]):
+            check.next_step = f"try {setting[1]}"
     if word == UNKNOWN and evidence.get("incomplete_records"):
         return weigh(check, [Doubt(DAMAGED_RECORDS, reason, ANY_RESULT, keeps_proof=True)])
     return check

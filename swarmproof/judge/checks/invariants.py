@@ -98,7 +98,7 @@ def _gaps_in_load(case: Case) -> tuple[str, str]:
         return Advised(text, remedy), ""
     if working:
         remedy = f'if {min(working)} changes what it reads, add tolerate = ["refusals"] to the plan'
-        return Advised(f"{failed[0]} never succeeded, and no change was seen", f"{remedy}"), ""
+        return Advised(f"{failed[0]} never succeeded, and no change was seen", remedy), ""
     total = grouped(sum(sent.values()))
     return f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})", ""
 

@@ -76,7 +76,7 @@ class Losses:
         if is_foreign:
             self.not_checked += (losses,)
         else:
-            self.undecided = self.undecided or Advised(f"no read can show {losses}", f"{advice}")
+            self.undecided = self.undecided or Advised(f"no read can show {losses}", advice)
 
     def as_check(self, start_ns: int | None = None) -> Check:
         """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes.

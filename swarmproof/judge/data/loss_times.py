@@ -59,7 +59,7 @@ def _fault_of(
 
     begun = (fault for fault in case.fault_periods if case.seconds(fault.requested_ns) <= until_s)
     near = [fault for fault in begun if end_s(fault) >= min(times)]
-    if len(near) != 1 or last_sent_s > end_s(near[0]):
+    if len(near) != 1 or last_sent_s > end_s(near[0]) + _RECENT_S:  # a deposed leader goes on for a moment
         return None
     effect_s = round(case.seconds(near[0].effect_ns), 3)
     return near[0], round(max(0.0, effect_s - min(times)), 3) if last_sent_s <= effect_s else None

@@ -148,7 +148,7 @@ class BlockTrace(NamedTuple):
         remedy = "check the response in the block, and call ref.acknowledge(), ref.refuse() or ref.unknown()"
         if 202 in self.statuses:
             remedy = f'status 202 needs a deadline, such as within="30s"; otherwise {remedy}'
-        return Advised(f"a block ({str(self) or 'no request was seen in it'})", f"{remedy}")
+        return Advised(f"a block ({str(self) or 'no request was seen in it'})", remedy)
 
     def __str__(self) -> str:
         shown = self.attempts[-_MAX_SHOWN_ATTEMPTS:]

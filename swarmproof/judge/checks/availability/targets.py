@@ -56,6 +56,7 @@ def check(case: Case) -> Check | None:
         found.gaps[0] += f": {name_some(of_users + found.outside_calls)}, outside the plan"
     elif found.elsewhere:
         found.not_checked.append(f"what the users sent to {_addresses(found.elsewhere)}, outside the plan")
+    next_step = "" if found.gaps else "send the load to a Service that spreads it over only this workload's pods"
     balanced = {name: why for name, why in shared.items() if why}
     for doubt in dict.fromkeys(idle_pods.doubts(info.targets, case.impacts, info.load.users, balanced)):
         (found.gaps if doubt.is_gap else found.not_checked).append(doubt.sentence)
@@ -77,7 +78,9 @@ def check(case: Case) -> Check | None:
         "other_destinations": list(map(redact, found.elsewhere)),
     }
     examined, not_checked = Examined(case.load_size, "requests"), tuple(map(redact, dict.fromkeys(found.not_checked)))
-    return Check(NAME, verdict, redact(reason), evidence, examined=examined, not_checked=not_checked)
+    return Check(
+        NAME, verdict, redact(reason), evidence, examined=examined, not_checked=not_checked, next_step=next_step
+    )
 
 
 def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _Findings) -> None:

@@ -127,7 +127,7 @@ def _with_overwritten_writes(case: Case, writes: str, evidence: dict[str, Any]) 
             f"writes may be lost: from {case.seconds(int(history.call[suspect[0].read])):.2f} s, "
             f"{plural(len(suspect), 'read')} of {plural(len(keys), 'key')} ({name_some(keys)}) missed an "
             f"acknowledged write that was never read again before it was overwritten",
-            f"{advice}",
+            advice,
         )
         return Check(NAME, UNKNOWN, reason, evidence, unknown_keys=keys)
     for fault in faults if case.claim == NO_LOST_WRITES else ():
@@ -135,7 +135,7 @@ def _with_overwritten_writes(case: Case, writes: str, evidence: dict[str, Any]) 
             reason = Advised(
                 f"every write from before the {fault.kind} at {case.seconds(at_ns):.1f} s was overwritten "
                 f"without being read after it",
-                f"{advice}",
+                advice,
             )
             return Check(NAME, UNKNOWN, reason, evidence)
     unseen = plural(len({one.write for one in missed}), "overwritten write")

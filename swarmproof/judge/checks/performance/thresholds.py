@@ -24,8 +24,10 @@ from swarmproof.judge.checks.performance.evidence import (
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
+from swarmproof.judge.kinds import RECOVERY_LIMIT
 from swarmproof.judge.observations.rules import WEAK_THRESHOLD
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
@@ -42,7 +44,7 @@ _OWN = "the locustfile's own"
 def check(case: "Case") -> Check:
     table, load, store = case.info.all_thresholds, case.info.load, case.latency or LatencyStore()
     results: list[tuple[str, Result]] = []  # no table: different names can read the same after redaction
-    skipped, weak, notes = [], [], []
+    skipped, weak, notes, of_recovery = [], [], [], []
     for (left, right), limit in zip(table.items(), limits.stored_limits(table), strict=True):
         if not isinstance(limit, Limit):
             results.append((f"{left.strip()} {right}", Result(None, False, str(limit))))
@@ -51,6 +53,7 @@ def check(case: "Case") -> Check:
         else:
             result = _result_of(case, limit)
             results.append((f"{left.strip()} {right}", result))
+            of_recovery += [result] if limit.metric == RECOVERY else []
             notes.append("" if limit.metric == MEMORY else names.name_note(store, limit.operation))
             if why := result.weakness:
                 weak.append(Observation(WEAK_THRESHOLD, limit.operation or "", f"the threshold {limit} {why}"))
@@ -75,7 +78,9 @@ def check(case: "Case") -> Check:
     else:
         verdict, reason = VALID, f"{len(rows)} of {len(rows)} thresholds passed{''.join(dict.fromkeys(notes))}"
     examined = Examined(sum(store.measured().outcomes()[:3]), "requests")
-    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=omitted, observations=tuple(weak))
+    found = Check(NAME, verdict, reason, evidence, examined=examined, not_checked=omitted, observations=tuple(weak))
+    failed = [result for _, result in results if not result.holds]
+    return stating(found, kind=RECOVERY_LIMIT) if failed and all(row in of_recovery for row in failed) else found
 
 
 def _was_stopped_before_its_fault(case: "Case", limit: Limit) -> bool:

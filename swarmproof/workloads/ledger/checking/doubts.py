@@ -68,7 +68,7 @@ def injected(audit: Audit) -> Iterator[Doubt]:
     if statuses := [*{finding.row: status for finding, status in doubtful.items()}.values(), *audit.reopened]:
         text = f"{plural(len(statuses), 'write')} cannot be judged: a fault injected status {statuses[0]}"
         remedy = "take it out of refused= and acknowledged=, or inject another status"
-        yield Doubt(Cause.INJECTED, Advised(f"{text}, which the script takes for an outcome", f"{remedy}"), doubtful)
+        yield Doubt(Cause.INJECTED, Advised(f"{text}, which the script takes for an outcome", remedy), doubtful)
 
 
 def missing_setup(audit: Audit) -> Iterator[Doubt]:

@@ -81,7 +81,8 @@ class _Excuses:
         """Without a request, the cause is the blocks whose keys the reader does not know."""
         chosen, block = set(keys), f"{self._effect}() block"
         self._open = {key: at_ns for key, at_ns in self._open.items() if key not in chosen}
-        text = Advised(f"{request} was sent outside a {block}", f'use one, or add harmless=["{request}"]')
+        text, harmless = f"{request} was sent outside a {block}", f'add harmless=["{request}"]'
+        text = Advised(text, f"send it in a {block}, or {harmless}", in_full=f"{text}; use one, or {harmless}")
         if not request and self._audit.edits:
             blocks = plural(self._audit.edits.unmatched[self._effect], block)
             text = Advised(f"{blocks} named no entry that the reader lists", "pass the ref, or assign() the id")

@@ -105,7 +105,7 @@ def _unexplained(name: str, what: str, example: BlockTrace, *, is_stalled: bool)
     if not is_stalled:
         return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
     remedy = "if that is a refusal, list its status in refused= or call ref.refuse()"
-    return Observation(STALLED_LEDGER, name, Advised(f"{name}: it stopped working: {text}", f"{remedy}"))
+    return Observation(STALLED_LEDGER, name, Advised(f"{name}: it stopped working: {text}", remedy))
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:

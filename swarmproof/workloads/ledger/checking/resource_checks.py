@@ -83,7 +83,8 @@ def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
         total = audit.writes.outcomes.count(ACKNOWLEDGED)
     if 2 * (count := min(total, unread + len(facts.released))) > total:
         _, why = max([(unread, _BLIND), *((len(keys), why) for (what, why), keys in facts.skipped.items() if not what)])
-        yield f"{grouped(count)} of {plural(total, 'object')} could not be checked: {why}"
+        text = f"{grouped(count)} of {plural(total, 'object')} could not be checked: {why}"
+        yield Advised(text, "keep most objects until the end, or check them with a Ledger", in_full=text)
     if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
         yield f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
 
@@ -108,7 +109,8 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
     if not check.evidence["checked_updates"]:
         why = "no read showed one" if check.evidence.get("changes") else "no update of an object of this test succeeded"
         omitted.append(f"updates of {name}: {why}")
-        check.reason += ", but no update was checked" if check.verdict == VALID else ""
+        if check.verdict == VALID:
+            check.reason += ", but no update was checked"
     check.not_checked = (*omitted, *parts, *_not_checked(name, facts))
     results = {race: facts.races.get(race, {}) for race in facts.plan.get("races", ())}
     return [check, *(_race(name, race, result) for race, result in results.items() if not result.get("why_not"))]
@@ -156,7 +158,9 @@ def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Ch
     if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
         why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
-        return replace(check, reason=f"{name}: {why}")
+        return replace(
+            check, reason=f"{name}: {why}", next_step="let one user edit each object, with values from text()"
+        )
     return check
 
 

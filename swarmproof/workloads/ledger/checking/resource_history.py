@@ -152,7 +152,7 @@ class _Narrowing:
                 if removes:
                     path.reads_until_ns = min(path.reads_until_ns, outcome.request.call_ns)
                 elif outcome.is_affected:
-                    self._facts.suspects[path.key] = Advised(f"{describe(link)}", f"{advice(link)}")
+                    self._facts.suspects[path.key] = Advised(describe(link), advice(link))
         for key in links.acted_on & self._paths.keys():
             self._paths[key].reads_until_ns = 0
         self._facts.expiries = links.expiries
@@ -172,7 +172,7 @@ class _Narrowing:
         self._leave_out(path, why, what="")
         self._facts.released.add(path.key)
         if is_doubtful and self._ledger.read and path.final is None and not path.edits(DELETE):
-            self._facts.suspects[path.key] = Advised(f"{why}", "check those with a Ledger")
+            self._facts.suspects[path.key] = Advised(why, "check those with a Ledger")
 
     def _check_edits(self, path: PathHistory) -> None:
         facts, moving = self._facts, self._facts.proof.get("moving")
@@ -207,7 +207,7 @@ class _Narrowing:
         elif latest and (path.final is not None if self._ledger.read else ACKNOWLEDGED not in latest):
             facts.left_behind.append(path.key)
             if deletions and path.key in facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
-                facts.suspects[path.key] = Advised(f"{notes.QUERY}", "check those with a Ledger")
+                facts.suspects[path.key] = Advised(notes.QUERY, "check those with a Ledger")
 
     def _narrowed(self, path: PathHistory) -> Iterable[Step]:
         facts, proof = self._facts, self._facts.proof

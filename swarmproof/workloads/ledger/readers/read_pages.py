@@ -65,7 +65,7 @@ def why_truncated(
     is_end = _is_end(by_time, found)
     is_unordered = _is_unordered(by_time, order)
     if next_page and (is_end or is_unordered or not order):
-        return Advised(f"the reader stopped after {rows} values at a response with {next_page}", f"{_ADVICE}")
+        return Advised(f"the reader stopped after {rows} values at a response with {next_page}", _ADVICE)
     if len(missing) == len(by_time) and rows == old_rows:
         return ""  # the application is back at an earlier state
     full = [sample for sample in samples if sample.rows == rows and sample.at_ns < by_time[-3:][0].at_ns]
@@ -77,7 +77,7 @@ def why_truncated(
     if not has_shifted and _is_cut_at_fault(by_time, missing, periods):
         return ""
     if is_end or (is_unordered and is_sampled) or (len(full) + has_shifted > 1 and not has_deletions):
-        return Advised(f"no read returned more than {rows} values, which may be one page", f"{_ADVICE}")
+        return Advised(f"no read returned more than {rows} values, which may be one page", _ADVICE)
     return ""
 
 

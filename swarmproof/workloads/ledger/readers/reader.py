@@ -228,9 +228,7 @@ class Reader:
         is_response = hasattr(result, "status_code")
         if is_response or isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
             _require_success(client)
-            raise BrokenReader(
-                Advised(f"{argument}= returned {_kind(result)}", f"{_PAIRS if has_values else _EXAMPLE}")
-            )
+            raise BrokenReader(Advised(f"{argument}= returned {_kind(result)}", _PAIRS if has_values else _EXAMPLE))
         snapshot.shows_duplicates = not isinstance(result, Set | KeysView)
         for item in cooperatively(result):
             client.active_at = time.monotonic()
@@ -240,7 +238,7 @@ class Reader:
             if type(value) is not str and value is not None and (isinstance(value, bool) or not _is_scalar(value)):
                 advice = "return one column, such as [row[0] for row in rows], or use `yield from` for a page"
                 advice = _PAIRS if has_values else advice if isinstance(value, Sequence) else _EXAMPLE
-                raise BrokenReader(Advised(f"{argument}= returned {_kind(value)} as an item", f"{advice}"))
+                raise BrokenReader(Advised(f"{argument}= returned {_kind(value)} as an item", advice))
             yield "" if value is None else as_text(value), content
         if not snapshot.rows:
             _require_success(client)
@@ -386,7 +384,7 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
 def _pair(item: Any) -> tuple[Any, object]:
     if isinstance(item, str | bytes | Mapping) or not hasattr(item, "__getitem__") or len(item) != 2:
         raise BrokenReader(
-            Advised(f"entries= returned {_kind(item)} as an item, not a ref or id with its value", f"{_PAIRS}")
+            Advised(f"entries= returned {_kind(item)} as an item, not a ref or id with its value", _PAIRS)
         )
     return item[0], item[1]
 
