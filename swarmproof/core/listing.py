@@ -16,8 +16,3 @@ def name_some(names: Sequence[str], at_most: int = 3) -> str:
 def some_clauses(clauses: Sequence[str], at_most: int) -> str:
     """Return `a; b; c; and 2 more`, for items that may contain commas."""
     return "; ".join(clauses[:at_most]) + and_more(len(clauses) - at_most, before="; ")
-
-
-def first_clause(text: str) -> str:
-    """Shorten any text for a headline. This is typography: nothing may be concluded from the result."""
-    return text.partition("; ")[0]

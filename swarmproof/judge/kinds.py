@@ -128,6 +128,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
     **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
     "protocol": frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
+    services.UNREPLACED_CHILD: frozenset({services.CRASHED_CHILD}),
     STALLED_LEDGER: frozenset({UNTESTED_INVARIANTS}),
     HARNESS_ERROR: frozenset({NOTHING_EXAMINED}),
 }

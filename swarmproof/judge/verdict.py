@@ -1,4 +1,4 @@
-"""What the judge says: three values, one per check, and the worst of them for the run.
+"""The result of each check, and of the run. `answers.decide` derives the latter from the checks' findings.
 
 ``invalid`` > ``unknown`` > ``valid``. A check that has nothing to do with a run (no key-value operations, no
 faults) says ``not applicable`` and does not count. Thresholds are apart: a run can be correct and too slow.
@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
-from swarmproof.core.listing import first_clause, name_some
+from swarmproof.core.listing import name_some
 from swarmproof.judge.answers import Decision, decide, harness_error
 from swarmproof.judge.kinds import INVARIANT as INVARIANT  # noqa: PLC0414
 from swarmproof.judge.questions import HARNESS_ERROR, Finding, Question
@@ -230,12 +230,6 @@ def distinct_names(results: Sequence[tuple[str, str]]) -> list[str]:
     return names
 
 
-def _with_remark(reason: str, remark: str) -> str:
-    """Put a remark where it survives the shortening of the reason for a headline."""
-    head = first_clause(reason)
-    return head + remark + reason[len(head) :]
-
-
 def _reasons(checks: Sequence[Check], verdict: str) -> list[str]:
     """Several races that failed share one reason, because each resource has three and they tend to fail together."""
     races = [check for check in checks if "race" in check.evidence]
@@ -344,19 +338,19 @@ class Verdict:
         if defaults := [one.claim for one in self.claimed if not one.stated and one.verdict == worst != UNKNOWN]:
             named = f"{' and '.join(map(repr, dict.fromkeys(defaults)))} is only swarmproof's default claim"
             if worst == INVALID or len(defaults) == len(self.claimed):
-                reasons[0] = _with_remark(reasons[0], f" ({named if worst == INVALID else 'default claim'})")
+                reasons[0] += f" ({named if worst == INVALID else 'default claim'})"
         if worst == VALID:
             reasons = self._with_reservations(reasons)
         reasons += [check.reason for check in self.checks if check.verdict == MISSED]
         return "; ".join(reasons) if reasons else "there is nothing to check"
 
     def _with_reservations(self, reasons: list[str]) -> list[str]:
-        """Put what a VALID does not mean into the first reason, which is the one beside the headline."""
+        """Put what a VALID does not mean into the first reason."""
         noted = [one.sentence for check in self.checks for one in check.rulings if one.effect == "noted"]
         if noted:
             more = f", with {plural(len(noted) - 1, 'more observation')}" if noted[1:] else ""
             return [f"but {noted[0]}{more}{'' if self.has_claims else f', and {NOTHING_CLAIMED}'}", *reasons]
-        return reasons if self.has_claims else [_with_remark(reasons[0], f", but {NOTHING_CLAIMED}"), *reasons[1:]]
+        return reasons if self.has_claims else [f"{reasons[0]}, but {NOTHING_CLAIMED}", *reasons[1:]]
 
     def _valid(self, names: Collection[str]) -> list[str]:
         return [check.reason for check in self.checks if check.name in names and check.verdict == VALID]

@@ -22,6 +22,7 @@ from swarmproof.judge.questions import DATA, EFFECTS, FAILING, RECOVERY, REPLIES
 from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import Check, Examined, Ruling, Verdict
 from swarmproof.judge.weighing import A_PASS, A_VIOLATION, ANY_RESULT, Doubt, weigh
+from swarmproof.records.histories import events
 from swarmproof.records.histories.ledgers import STALE_ENTRY_READS
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader
@@ -146,9 +147,9 @@ def test_losses_are_put_down_to_a_fault_only_if_all_lead_up_to_it(tmp_path, monk
     shop, start_ns = Shop(tmp_path), time.monotonic_ns()
     for ref, at_ms in zip("abcd", (1000, 4200, 4900, 20_000), strict=True):
         with monkeypatch.context() as patch:
-            patch.setattr(time, "monotonic_ns", lambda at_ms=at_ms: start_ns + at_ms * 10**6)
+            patch.setattr(events, "monotonic_ns", lambda at_ms=at_ms: start_ns + at_ms * 10**6)
             shop.write(ref)
-    monkeypatch.setattr(time, "monotonic_ns", lambda: start_ns + 30 * 10**9)
+    monkeypatch.setattr(events, "monotonic_ns", lambda: start_ns + 30 * 10**9)
     shop.read(found)
     shop.log.close()
     at_ns = start_ns + 5 * 10**9

@@ -106,7 +106,7 @@ def check(case: Case) -> Check | None:
         said.append(f"{grouped(accepted)} responses passed their clients' checks")
         if rejected:
             said.append(f"{plural(rejected, 'request')} failed, which is not a protocol violation")
-    return answer(VALID, f"{'; '.join(said)}{waited}", evidence)
+    return answer(VALID, Advised(said[0], in_full="; ".join(said) + waited), evidence)
 
 
 def _unchecked_contents(latency: LatencyStore) -> str:

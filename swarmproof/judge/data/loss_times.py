@@ -39,6 +39,7 @@ def with_loss_times(check: Check, case: Case) -> Check:
             when = f" when {fault.victims} {ending.replace('was', 'were') if ',' in fault.victims else ending}"
     if check.findings:
         return stating(check, loss=loss)
+    acknowledged = facts.get("acknowledged", acknowledged) if check.family else acknowledged  # without a ledger's edits
     sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(acknowledged)} {loss.what}"
     sentence += f" {'was' if lost == 1 else 'were'} lost{when}"
     if duplicated := facts.get("duplicated_writes"):

@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.core.listing import first_clause
 from swarmproof.judge.observations.rules import NOTED
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.result import headline_of
@@ -63,7 +62,7 @@ class Trial:
 
     @property
     def short_reason(self) -> str:
-        return first_clause(self.reason)
+        return (self.result.summary if self.result is not None else "") or self.reason
 
     @property
     def link(self) -> str | None:

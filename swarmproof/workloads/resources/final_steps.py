@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final
 
 from gevent.lock import RLock
 
+from swarmproof.core.advice import Advised
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import digest_of, token_of
@@ -76,7 +77,8 @@ class ResourceRaces(ResourceStep):
             raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
             budget = Budget(len(raced) * len(notes.RACE_KINDS))
             for auditor, race in itertools.product(raced, notes.RACE_KINDS):
-                auditor.note(notes.RACE, **asdict(_race(auditor, race, budget)))
+                result = _race(auditor, race, budget)
+                auditor.note(notes.RACE, **asdict(result), next_step=Advised.of(result.problem).next_step)
         finally:
             for log in {auditor.log for auditor in auditors}:
                 log.close()

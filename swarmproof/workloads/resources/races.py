@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 import gevent
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.data import redact_data
 from swarmproof.records.histories.resource_notes import DELETE_RACE, ETAG_RACE, FIELD_RACE, MIN_PAIRS
@@ -120,7 +121,9 @@ class Race:
         attempt = {FIELD_RACE: self._fields, DELETE_RACE: self._delete, ETAG_RACE: self._etag}[race]
         began = time.monotonic()
         if not allowance.most_s:
-            result.problem = f"the races had used their {ALL_RACES_S:.0f} s; pass races=False to some resources"
+            result.problem = Advised(
+                f"the races had used their {ALL_RACES_S:.0f} s", "pass races=False to some resources"
+            )
             return result
         try:
             if race == DELETE_RACE and not result.why_not:
@@ -136,7 +139,8 @@ class Race:
             if error.reply.method == "GET" and self._proof.shows_absence(error.reply):
                 self._explain_absence(error.reply)
             elif error.reply.method == "POST" and error.reply.status in (400, 404, 409, 422):
-                result.problem += "; if the script has deleted its parent, name a lasting one with example= or scope="
+                remedy = "if the script has deleted its parent, name a lasting one with example= or scope="
+                result.problem = Advised(result.problem, remedy)
         if result.pairs >= MIN_PAIRS:
             result.busy_pairs = 0
         result.pairs += result.busy_pairs
@@ -149,7 +153,7 @@ class Race:
         read, alive = self._objects.send("GET", first.path), self._objects.alive
         seen = f"GET {redact(first.path)} returned {first.status}, and {self._confirm_s:g} s later"
         if self._proof.shows_object(read):
-            self._result.problem = f"{seen} the object; if new objects appear late, pass within="
+            self._result.problem = Advised(f"{seen} the object", "if new objects appear late, pass within=")
             alive += [] if first.path in alive else [first.path]
         else:
             self._result.problem = self._result.lost = f"{seen} {read.status or 'nothing'}"

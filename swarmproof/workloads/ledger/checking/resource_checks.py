@@ -43,6 +43,8 @@ _WORDS: Final = {
 _MAX_REASONS: Final = 8
 #: So many of the objects that could not be deleted are named.
 MAX_LEFT_BEHIND: Final = 20
+#: A finding quotes so many characters of a race's problem, which may have a response in it.
+_QUOTED: Final = 80
 _BLIND: Final = "a DELETE is not known to fail for a missing object, so read each object just before deleting it"
 
 
@@ -240,7 +242,9 @@ def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
         check.reason = (
             f"{name}: {subject}: only {counted} of {result['tried']} counted, and {notes.MIN_PAIRS} are needed"
         )
-        check.reason += f" ({result['problem']})" if result["problem"] else ""
+        if problem := Advised.of(str(result["problem"]), result.get("next_step", "")):
+            short = f"{check.reason} ({redact(problem.sentence)[:_QUOTED]}{'…' if problem.sentence[_QUOTED:] else ''})"
+            check.reason = Advised(short, problem.next_step, in_full=f"{check.reason} ({problem})")
         check.not_checked = (f"{subject} in {name}: too few pairs counted",)
         check.observations = (Observation(notes.UNTRIED_RACE, name, check.reason),)
     return check
