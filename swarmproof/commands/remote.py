@@ -10,6 +10,7 @@ from rich.live import Live
 from rich.text import Text
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.run.phases import CurrentPhase
 from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.targets.runtime.control import ControlError, Reply, ask, find_run
@@ -78,4 +79,6 @@ def _view(reply: Reply) -> Group:
                 f"{progress.get('failed', 0)} failed, {progress.get('unknown', 0)} unknown"
             )
         )
+    if phase := CurrentPhase.from_json(reply.get("phase") or {}):
+        lines.append(Text(f"phase: {phase.describe()}"))
     return Group(Text(f"{reply['run']} (pid {reply['pid']})"), targets_table(reply["targets"]), *lines)

@@ -93,6 +93,8 @@ class Injection:
     has_begun: bool = field(default=False, init=False)
     #: When it was over, if it has ended by itself.
     over_ns: int | None = field(default=None, init=False)
+    #: Whether it only waits for the end of the load, so that the load must not wait for it.
+    is_held: bool = field(default=False, init=False)
     #: For its record, from `before_injection` on.
     deploy: Deploy | None = field(default=None, init=False)
 

@@ -5,7 +5,7 @@
     1000 for 10s then 2000 for 10s then 500   steps
     0..5000 in 30s, 5000 for 1m, 5000..0 in 10s
 
-A load whose last stage ends at 0 is over then. Used by the users (who keep to it), by plans and by the command line.
+Used by the users (who keep to it), by plans and by the command line.
 """
 
 import re
@@ -63,6 +63,21 @@ def parse_stages(text: str) -> Stages:
 def show_stages(stages: Stages) -> str:
     """The text that `parse_stages` reads; a constant rate is a bare number."""
     return " then ".join(map(str, stages))
+
+
+def last_stage_end_s(rate: str | None, *, has_other_end: bool) -> float | None:
+    """Return after how long a load with this rate is over; None if it goes on. Errors: ValueError.
+
+    A final ramp holds its rate, and a final `0` lets the users idle, if something else will end the load.
+    """
+    if not rate:
+        return None
+    *_, last = stages = parse_stages(rate)
+    if last.duration_s is None:
+        goes_on = has_other_end or last.last_per_s > 0
+    else:
+        goes_on = has_other_end and last.last_per_s not in (0, last.first_per_s)
+    return None if goes_on else sum(stage.duration_s or 0.0 for stage in stages)
 
 
 def rate_at(stages: Stages, at_s: float) -> float:

@@ -59,7 +59,7 @@ class Recorder:
         self.gatherers: WeakSet[Gatherer] = WeakSet()
         #: Whether users have had calls that go on beside their tasks, to which Little's law does not apply.
         self.has_background_calls = False
-        self.warming_up = False  # until all users are spawned, with --reset-stats
+        self.warming_up = False
         self.process = ""
         self.run: RunDirectory | None = None
         self._latency_log: LatencyLog | None = None

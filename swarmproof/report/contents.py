@@ -281,7 +281,7 @@ def _leave_out_warm_up(contents: Contents) -> None:
         length_s = contents.elapsed_s(contents.latency.start_ns or 0)
         before, after = whole.summary(), contents.latency.summary()
         contents.notes.append(
-            f"--reset-stats: figures and thresholds omit the first {length_s:.1f} s "
+            f"warm-up: figures and thresholds omit the first {length_s:.1f} s "
             f"({count(before.count - after.count)} requests, {count(before.failed - after.failed)} failed); "
             "the verdict covers them"
         )

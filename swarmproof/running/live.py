@@ -14,7 +14,9 @@ from rich.table import Table
 from rich.text import Text
 
 from swarmproof.core.listing import and_more
+from swarmproof.core.redaction import redact
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.phases import BASELINE, CurrentPhase
 from swarmproof.report.numbers import count, duration, rate, some
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.terminal import printable
@@ -25,7 +27,7 @@ PLAIN_EVERY_S = 5.0
 # On a terminal: an election is over in less than half a second, and should be seen.
 PANEL_EVERY_S = 0.2
 # Lines of the panel that are not operations, and the least of them that are shown on a low terminal.
-_OTHER_LINES = 10
+_OTHER_LINES = 11
 _LEAST_OPERATIONS = 3
 _MOST_OPERATIONS = 16
 _BAR_WIDTH = 34
@@ -55,6 +57,7 @@ class LiveProgress:
         self._next_plain = self._next_panel = 0.0
         self._last: dict[str, Any] = {}
         self._seen = 0.0
+        self.phase = CurrentPhase()
 
     def __enter__(self) -> "LiveProgress":
         if self._printer.is_terminal and not self._printer.quiet:
@@ -96,7 +99,12 @@ class LiveProgress:
             name = cluster.member_of(found.node).name if found is not None else None
             state = f"leader {name} (term {found.term})" if found is not None else "no leader"
             parts.append(f"{cluster.name}: {state}" if len(self._clusters) > 1 else state)
-        return "   ".join(parts)
+        return "   ".join([*parts, *self._phase()])
+
+    def _phase(self) -> list[str]:
+        """A load without faults is not a baseline for anything."""
+        is_plain = self.phase.name == BASELINE and not self._upcoming
+        return [printable(redact(self.phase.describe()))] if self.phase.name and not is_plain else []
 
     def _counts(self) -> list[str]:
         line = self._last
@@ -123,6 +131,7 @@ class LiveProgress:
         if operations is not None:
             rows += [Text(), operations]
         rows.append(Text())
+        rows += [Text(f"phase   {text}") for text in self._phase()]
         rows += [self._cluster(cluster) for cluster in self._clusters]
         rows += [
             Text(f"fault   {fault.kind} {fault.chosen or fault.target} since {fault.elapsed_s:.1f} s", style="yellow")

@@ -42,6 +42,8 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         users=load.users,
         spawn_rate=load.spawn_rate,
         run_time_s=load.run_time,
+        warm_up_s=load.warm_up or 0.0,
+        has_faults=bool(resolved.schedule),
         rate=load.schedule(),
         arrivals=load.arrivals,
         arrivals_seed=request.plan.seed,

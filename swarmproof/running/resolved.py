@@ -3,6 +3,7 @@
 Its parts are computed on first use, because importing a locustfile takes a second and may have side effects.
 """
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -13,6 +14,7 @@ from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.scheduling.schedule import ScheduledFault, build_schedule
 from swarmproof.load.fleet.startup.arguments import Question
 from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.rates import last_stage_end_s
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.inspection import LocustfileInfo, inspect_locustfile
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
@@ -27,7 +29,7 @@ from swarmproof.targets.runtime.sockets.ports import claim, free_ports
 from swarmproof.targets.tables import TargetTable
 
 DEFAULT_WEB_PORT: Final = 8089
-NO_RUN_TIME: Final = "the plan has no run_time; give it one in [load] or with -t, such as -t 60s"
+NO_RUN_TIME: Final = "the plan has no run_time and no fault; give it a time in [load] or with -t, such as -t 60s"
 
 
 @dataclass(frozen=True)
@@ -48,6 +50,8 @@ class ResolvedPlan:
     def check(self) -> None:
         """Resolve the parts that every run needs. Raises TargetError, FaultMistake or PlanError."""
         _ = self.locustfiles, self.schedule, self.network
+        if self.ends_by_evidence and self.plan.evidence.get("recovery_within_s") == math.inf and not self.shapes:
+            raise TargetError("the load would never pass recovery_within_s = inf; give it a run_time, or -t")
 
     @property
     def services(self) -> Services:
@@ -124,10 +128,31 @@ class ResolvedPlan:
             return None
 
     @property
+    def stages_s(self) -> float | None:
+        """The length of the rate's stages, if they end the load. `planned_times.stages_s` is Locust's side of it."""
+        has_run_time = self.plan.load.run_time is not None
+        if has_run_time and self.schedule:
+            return None
+        has_other_end = has_run_time or bool(self.schedule) or self._is_stopped_by_user
+        return last_stage_end_s(self.plan.load.schedule(), has_other_end=has_other_end)
+
+    @property
+    def ends_by_evidence(self) -> bool:
+        """Whether the supervisor ends the load after its faults, unless Locust has a load shape or a run time.
+
+        The main job is a `locust` command, which runs until Ctrl-C.
+        """
+        has_length = self.plan.load.run_time is not None or self.stages_s is not None
+        return bool(self.schedule) and not (has_length or self.launch.is_main_job)
+
+    @property
+    def _is_stopped_by_user(self) -> bool:
+        return self.is_interactive or self.launch.is_main_job or self.launch.may_be_endless
+
+    @property
     def needs_shape(self) -> bool:
-        """Whether only a load shape could end the load: it has no run time, and no user is expected to stop it."""
-        is_stopped_by_user = self.is_interactive or self.launch.is_main_job or self.launch.may_be_endless
-        return self.plan.load.run_time is None and not is_stopped_by_user
+        """Whether only a load shape could end the load."""
+        return self.plan.load.run_time is None and not (self.schedule or self.stages_s or self._is_stopped_by_user)
 
     @property
     def lacks_end(self) -> bool:

@@ -92,7 +92,7 @@ def _start(
 ) -> Iterator[Session]:
     """Create the run directory and start the services. Leaving the context stops every process of the run."""
     plan, launch = resolved.plan, resolved.launch
-    if launch.may_be_endless and plan.load.run_time is None and not request.web:
+    if launch.may_be_endless and plan.load.run_time is None and not (request.web or resolved.stages_s):
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
     directory = request.directory or RunDirectory.create(request.root, request.name)
     printer.say(plan.title or request.name)

@@ -11,6 +11,7 @@ from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.phases import CurrentPhase
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run.run_info import (
     Action,
@@ -31,6 +32,7 @@ from swarmproof.running.launcher.locust_process import LocustFleet
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load import describe_load
+from swarmproof.running.phases.watch import PhaseWatch
 from swarmproof.running.preloading import preload_conclusion
 from swarmproof.running.reads.read_back import print_cleanup, print_preflight
 from swarmproof.running.reads.read_phase import ReadPhase
@@ -96,6 +98,7 @@ class Session:
         self._reader = ProgressReader(run)
         self._leadership = LeadershipLog(run, self._supervisor.clusters)
         self._read_phase = ReadPhase(run, self._supervisor, self._fleet, self._request.launch.stop_timeout_s)
+        self._phases: PhaseWatch | None = None  # from the start of the load
         self._problems: list[str] = []
         self._interrupted = self._is_exported = False
         self.contents = Contents(run)
@@ -120,7 +123,8 @@ class Session:
             printer = Printer(quiet=True) if self._request.only_summary else self._printer
             clusters, active = self._supervisor.clusters, self._supervisor.engine.active
             upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
-            with LiveProgress(printer, clusters, self._plan.load.run_time, active=active, upcoming=upcoming) as live:
+            length_s = min(filter(None, (self._plan.load.run_time, self._request.resolved.stages_s)), default=None)
+            with LiveProgress(printer, clusters, length_s, active=active, upcoming=upcoming) as live:
                 self._follow(live)
         except KeyboardInterrupt:
             if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
@@ -128,8 +132,9 @@ class Session:
                 self._read_phase.release_locust()
                 fleet.stop()
                 raise
-            self._interrupted |= not self._read_phase.is_ready
-            self._announce_ctrl_c("finishing the final reads" if self._read_phase.is_ready else "ending the load early")
+            is_over = self._read_phase.is_ready or (self._phases and self._phases.has_ended_load)
+            self._interrupted |= not is_over
+            self._announce_ctrl_c("finishing the final reads" if is_over else "ending the load early")
             if self._request.launch.is_main_job:
                 finish_failover(self._supervisor, self._run)
             self._read_phase.end_load()
@@ -207,6 +212,7 @@ class Session:
         """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
         self._reads: dict[str, Any] = {}
         supervisor = self._supervisor
+        supervisor.phase = CurrentPhase()
         supervisor.service_watch.end_load()
         with self._writing("the final reads"):
             # Reads at every node would look like load, so the traffic is saved before them.
@@ -237,6 +243,8 @@ class Session:
             harness_problems=self._problems,
             locust_settings=LocustSettings.from_json(self._fleet.settings()),
         )
+        if self._phases:
+            ending |= self._phases.record(is_interrupted=self._interrupted, has_failed=bool(self._problems))
         self.note(ending.to_json())
 
     def conclude(self) -> int:
@@ -265,7 +273,6 @@ class Session:
 
     def _follow(self, live: LiveProgress) -> None:
         began = time.monotonic()
-        run_time_s = self._plan.load.run_time
         overtime_s = OVERTIME_S + FIRST_PROGRESS_WITHIN_S + self._request.launch.stop_timeout_s
         watch = self._read_phase.watch()
         while self._locust_is_running():
@@ -280,6 +287,7 @@ class Session:
                 raise HarnessFailed(
                     f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
                 )
+            run_time_s = self._plan.load.run_time or (self._phases.length_s if self._phases else None)
             is_overdue = run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s
             if watch.is_stalled() and is_overdue:
                 log = self._fleet.commander.log_path
@@ -298,10 +306,14 @@ class Session:
     def _read_progress(self, live: LiveProgress) -> None:
         self._leadership.look(time.monotonic_ns())
         self._note_absences()
-        for line in self._reader.read_new():
+        for line in (lines := self._reader.read_new()):
             if not self._supervisor.progress:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
             self._supervisor.progress, self._progress_at = line, time.monotonic()
+        if self._phases:
+            self._phases.look(has_progress=bool(lines))
+            live.phase = self._supervisor.phase
+        for line in lines:
             live.show(line)
         self._read_phase.poll()
         live.refresh()
@@ -317,6 +329,7 @@ class Session:
             self._traffic.note_load()
         self._supervisor.engine.hold = self._read_phase.why_faults_wait
         self._supervisor.engine.begin(self._schedule, start_ns)
+        self._phases = PhaseWatch(self._run, self._supervisor, self._request.resolved, start_ns)
 
     def _fail_without_load(self) -> NoReturn:
         if refusal := self._fleet.refusal():

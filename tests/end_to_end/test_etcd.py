@@ -1,6 +1,5 @@
 """A whole run against etcd: the same workload, faults and verdict as with our own cluster."""
 
-from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -9,8 +8,7 @@ from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.components import require
-from tests.support.leftovers import Command, swarmproof
-from tests.support.recovery import LONG, end_after_recovery
+from tests.support.leftovers import swarmproof
 from tests.support.verdicts import assert_exit
 
 PLAN = """
@@ -21,7 +19,6 @@ kind = "etcd"
 locustfile = "raft_kv"
 users = 8
 rate = 60  # which etcd sustains on a busy machine
-run_time = "20s"
 options = {{ stale-reads = {stale} }}
 [[fault]]
 kind = "kill"
@@ -37,8 +34,7 @@ restart_after = "2s"
 def test_a_killed_etcd_leader_costs_time_and_no_write(stale: int, tmp_path: Path) -> None:
     require("etcd")
     (tmp_path / "mine.toml").write_text(PLAN.format(stale=stale))
-    with closing(Command("run", "mine.toml", "-t", LONG, directory=tmp_path)) as command:
-        done = end_after_recovery(command, tmp_path, faults=1)
+    done = swarmproof("run", "mine.toml", directory=tmp_path, timeout_s=250)
     assert_exit(done, tmp_path, 0)
     run = RunDirectory.open(tmp_path / "runs" / "latest")
     (fault,) = read_faults(run)

@@ -5,7 +5,7 @@ import json
 import os
 import re
 import signal
-from contextlib import closing
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -18,7 +18,6 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.running.plan.schema import plan_files
 from tests.support.leftovers import Command, await_nothing_left, processes_with, swarmproof
 from tests.support.processes import wait_until
-from tests.support.recovery import LONG, end_after_recovery
 from tests.support.verdicts import assert_exit, code_of_run
 
 LIGHT = ("--rate", "100")
@@ -39,10 +38,10 @@ def start(directory: Path, *arguments: str) -> Command:
 @pytest.mark.extended
 def test_a_cluster_that_loses_its_leader_twice_is_judged_valid(tmp_path: Path) -> None:
     faults = ["--fault", "kill leader @2s restart 1s", "--fault", "kill leader @6s restart 1s"]
-    load = ("-t", LONG, "-u", "6", "--rate", "300")
-    (tmp_path / "mine.toml").write_text(plan_files()["raft-failover"].read_text().partition("[[fault]]")[0])
-    with closing(Command("run", "mine.toml", *load, *faults, directory=tmp_path)) as command:
-        done = end_after_recovery(command, tmp_path, faults=2)
+    load = ("-u", "6", "--rate", "300")
+    plan = plan_files()["raft-failover"].read_text().partition("[[fault]]")[0].replace('run_time = "60s"', "")
+    (tmp_path / "mine.toml").write_text(f"{plan}[evidence]\nrecovery_within_s = 4\n")
+    done = swarmproof("run", "mine.toml", *load, *faults, directory=tmp_path, timeout_s=250)
     assert_exit(done, tmp_path, 0)
     verdict = "verdict UNKNOWN" if done.returncode else "verdict VALID"
     assert verdict in done.stdout
@@ -259,13 +258,14 @@ def test_the_web_ui_is_served_and_the_run_ends_with_ctrl_c(tmp_path: Path) -> No
 
 @pytest.mark.extended
 def test_faults_can_be_struck_by_hand_during_a_run(tmp_path: Path) -> None:
-    command = start(tmp_path, "envelope", "-t", LONG)
+    command = start(tmp_path, "envelope", "-t", "30s")
     reader = ProgressReader(latest(tmp_path))
     wait_until(lambda: any(line["elapsed_s"] >= 3 for line in reader.read_new()), "a rate to compare with", 60.0)
     struck = swarmproof("fault", "pause", "envelope", "--for", "2500ms", directory=tmp_path)
     assert struck.returncode == 0, struck
     assert "load: " in swarmproof("status", directory=tmp_path).stdout
-    done = end_after_recovery(command, tmp_path, faults=1)
+    output = command.read_until("report ")
+    done = subprocess.CompletedProcess([], command.wait(60), output, command.log())
     assert_exit(done, tmp_path, 0)
     (record,) = read_faults(latest(tmp_path))
     assert (record.kind, record.chosen, record.took_effect) == ("pause", "envelope", True)

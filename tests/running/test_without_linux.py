@@ -3,15 +3,13 @@
 import os
 import subprocess
 import sys
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from swarmproof.running.plan.schema import plan_files
-from tests.support.leftovers import Command
+from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
-from tests.support.recovery import LONG, end_after_recovery
 from tests.support.verdicts import assert_exit
 
 pytestmark = pytest.mark.extended
@@ -30,9 +28,9 @@ def test_a_leader_is_killed_and_judged_without_epoll_waitid_proc_and_fdatasync(
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join((str(LESS), str(ROOT))))
     probe = "import os, select; print(hasattr(os, 'fdatasync'), hasattr(select, 'epoll'))"
     assert subprocess.check_output([sys.executable, "-c", probe], text=True).split() == ["False", "False"]
-    (tmp_path / "mine.toml").write_text(plan_files()["raft-failover"].read_text().partition("[[fault]]")[0])
+    plan = plan_files()["raft-failover"].read_text().partition("[[fault]]")[0].replace('run_time = "60s"', "")
+    (tmp_path / "mine.toml").write_text(f"{plan}[evidence]\nrecovery_within_s = 4\n")
     faults = [word for fault in FAULTS for word in ("--fault", fault)]
-    with closing(Command("run", "mine.toml", "-t", LONG, "-u", "4", *faults, directory=tmp_path)) as command:
-        done = end_after_recovery(command, tmp_path, faults=len(FAULTS))
+    done = swarmproof("run", "mine.toml", "-u", "4", *faults, directory=tmp_path, timeout_s=250)
     assert_exit(done, tmp_path, 0)
     assert "3 of 3 faults took effect" in done.stdout

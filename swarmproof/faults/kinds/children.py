@@ -87,6 +87,7 @@ class KillChild(EndsTheProcess):
         """The fault lasts until the parent has replaced the child, or until it is healed by a restart."""
         (member,), memory = injection.members, injection.memory
         heal_after_s = math.inf if injection.heal_after_s is None else injection.heal_after_s
+        injection.is_held = injection.heal_after_s is None
         while member.process.starts == memory["starts"] and not injection.is_abandoned():
             passed_s = time.monotonic() - memory["killed_at"]
             if new := set(self._children(injection)) - set(memory["children"]):

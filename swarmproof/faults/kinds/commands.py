@@ -157,6 +157,7 @@ class UserCommand(Fault):
             injection.healing.wait(DIES_WITHIN_S)
         if injection.exited:
             injection.figures[QUIET_FROM_S] = round(over_ns / 1e9 - injection.memory["began"], 4)
+            injection.is_held = True
             while any(member.process.pid is None for member in tuple(injection.exited)):
                 if injection.healing.wait(CHECK_AGAIN_S):
                     return

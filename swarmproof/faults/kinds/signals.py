@@ -128,6 +128,7 @@ class SendSignal(_ToMainProcess):
                 self._require_reload(injection, member)
                 injection.report(f"{member.name} kept running")
         if "exit_s" in injection.figures:
+            injection.is_held = injection.heal_after_s is None
             injection.healing.wait(injection.heal_after_s)
 
     def healed(self, members: Sequence[Member]) -> str:

@@ -120,6 +120,11 @@ class ActiveFault:
         """Whether the victims cannot do their work meanwhile."""
         return self.fault.silences_in(self._injection)
 
+    @property
+    def is_held(self) -> bool:
+        """Whether it stays until the load ends."""
+        return self._injection.is_held
+
     def explains_death(self, member: Member) -> bool:
         """Whether this fault may have ended the member. If so, healing starts the member again."""
         if member in self._injection.may_exit:
@@ -274,9 +279,11 @@ class ActiveFault:
         if rest_s is not None and (in_force_ns or self.fault.heals_from_injection or self._is_between_services):
             rest_s = max(rest_s - (time.monotonic_ns() - (in_force_ns or self.record.requested_ns)) / 1e9, 0.0)
         if self.record.took_effect or rest_s is not None:
+            self._injection.is_held = rest_s is None
             self._heal_now.wait(rest_s)
 
     def _heal(self) -> None:
+        self._injection.is_held = False
         problems: list[str] = []
         more = line = ""
         try:

@@ -9,6 +9,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
 
 from swarmproof.core.registry import PluginError
 from swarmproof.faults.catalogue import CATALOGUE
@@ -56,6 +57,18 @@ class FaultRefused(ValueError):
     """A live request that is not injected, and leaves no record; the text is one sentence."""
 
 
+class FaultProgress(NamedTuple):
+    """How far the faults of a load have come."""
+
+    #: Not injected yet: not due, or waiting for a trigger or for their target.
+    pending: Sequence[ScheduledFault] = ()
+    #: Being injected, waiting for their heal time, or being healed.
+    acting: Sequence[tuple[FaultRecord, FaultSpec]] = ()
+    #: Without a heal time: they stay until the load ends.
+    held: Sequence[FaultRecord] = ()
+    healed: Sequence[FaultRecord] = ()
+
+
 class FaultEngine:
     """One per run. `write` stores a record (again each time it changes), `say` prints a line."""
 
@@ -87,6 +100,8 @@ class FaultEngine:
         self._lock = threading.Lock()
         self._deciding = threading.Lock()
         self._active: list[ActiveFault] = []
+        self._pending: dict[int, ScheduledFault] = {}
+        self._started: list[tuple[FaultRecord, FaultSpec]] = []
         self._live_ids = itertools.count(FIRST_LIVE_ID)
         self._ending = threading.Event()
         self._load_start_ns: int | None = None
@@ -98,6 +113,7 @@ class FaultEngine:
     def begin(self, schedule: Sequence[ScheduledFault], load_start_ns: int) -> None:
         """Carry out `schedule` from now on; its times count from `load_start_ns` (monotonic)."""
         self._load_start_ns = load_start_ns
+        self._pending = {fault.id: fault for fault in schedule}
         self._scheduler = threading.Thread(target=self._follow, args=(list(schedule),), name="faults", daemon=True)
         self._scheduler.start()
 
@@ -166,6 +182,17 @@ class FaultEngine:
         """The records of faults that are not healed yet."""
         return [active.record for active in self._unfinished()]
 
+    def progress(self) -> FaultProgress:
+        with self._lock:
+            unhealed = [active for active in self._active if not (active.record.healed_ns or active.done.is_set())]
+            is_held = {active.record.id: active.is_held for active in unhealed}
+            return FaultProgress(
+                list(self._pending.values()),
+                [(record, spec) for record, spec in self._started if is_held.get(record.id) is False],
+                [record for record, _ in self._started if is_held.get(record.id)],
+                [record for record, _ in self._started if record.id not in is_held],
+            )
+
     def explains_death(self, child: Node) -> bool:
         """Whether an active fault accounts for the end of this process."""
         members = [member for target in self._targets for member in target.members if member.process is child]
@@ -206,6 +233,8 @@ class FaultEngine:
         else:
             if self._start_when_allowed(record, spec, met) is not None:
                 return
+        with self._lock:
+            self._pending.pop(record.id, None)
         self._write(record)
         self._say_when(f"{record.kind} {record.target}: not injected, {record.error}")
 
@@ -319,6 +348,8 @@ class FaultEngine:
         )
         with self._lock:
             self._active.append(active)
+            self._started.append((record, spec))
+            self._pending.pop(record.id, None)
         active.start()
         return active
 

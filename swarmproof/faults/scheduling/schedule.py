@@ -13,7 +13,7 @@ from swarmproof.core.registry import PluginError
 from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
 from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
 from swarmproof.faults.kinds.commands import COMMAND
-from swarmproof.faults.kinds.deploy_options import check_options, needs_plan, shown_value, version_of
+from swarmproof.faults.kinds.deploy_options import ROLLBACK_AFTER, check_options, needs_plan, shown_value, version_of
 from swarmproof.faults.kinds.sources import FROM
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
@@ -64,6 +64,17 @@ class FaultSpec:
     def is_conditional(self) -> bool:
         """Whether it waits for more than a time."""
         return self.after_operations is not None or self.in_flight is not None
+
+    @property
+    def duration_s(self) -> float:
+        """For how long the plan wants it to last. Restarts and rollouts take their time on top of that."""
+        rollback = dict(self.options).get(ROLLBACK_AFTER.name) if self.version else None
+        return (self.heal_after_s or 0.0) + (ROLLBACK_AFTER.read(rollback) if rollback else 0.0)
+
+    @property
+    def end_s(self) -> float:
+        """The planned end of its first injection, in seconds after the start of the load."""
+        return (self.at_s or 0.0) + self.duration_s
 
     @property
     def source(self) -> str | None:

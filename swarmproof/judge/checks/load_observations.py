@@ -10,6 +10,7 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.rates import parse_stages
 from swarmproof.records.run.load_kinds import BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.phases import BY_HAND, SCRIPT
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -48,11 +49,17 @@ def _cut_stages(case: "Case") -> str:
 
 
 def _early_end(case: "Case") -> str:
-    """Describe why the load ended before its run time. Without a run time, any end is the intended one."""
-    load = case.info.load
-    if not load.run_time_s or load.start_ns is None or load.end_ns is None:
+    """Describe why the load ended before its run time, its stages or its evidence. Without those, any end is right."""
+    load, ending = case.info.load, case.info.ending
+    if load.start_ns is None or load.end_ns is None:
         return ""
     ran_s = (load.end_ns - load.start_ns) / 1e9
+    if not load.run_time_s:
+        who = {BY_HAND: "the run was stopped by hand", SCRIPT: "the script or its users ended the run"}.get(
+            ending.cause
+        )
+        end = "its last stage was over" if load.stages_s else "its recovery was decided" if ending.cap_s else ""
+        return f"{who} after {ran_s:.1f} s, before {end}" if who and end else ""
     if load.ended_by_script:
         return f"the script ended the run after {ran_s:.1f} s of {load.run_time_s:g} s"
     if case.info.interrupted and ran_s < load.run_time_s - _EARLY_BY_S:

@@ -90,6 +90,9 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
     install(settings, writes_files=report is not None)
+    import_module("locust").events.init.add_listener(
+        lambda environment, **_: setattr(environment, "plan_context", job.context)
+    )
     if job.source == USER_SCRIPT:
         from swarmproof.load.fleet.startup.locustfile import apply_plan_at_init
 

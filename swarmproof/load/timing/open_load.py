@@ -10,7 +10,7 @@ everything that is due is handed out in one turn of the event loop.
 
 import logging
 from collections import OrderedDict, deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from time import monotonic_ns
 from typing import Any, Final
 
@@ -91,6 +91,10 @@ class OpenLoad:
     def schedules(self, user: Any) -> bool:
         """Whether this user follows the schedule."""
         return type(user).__name__ not in self._unscheduled
+
+    def is_ready(self, users: Iterable[Any], within_s: float) -> bool:
+        """Whether the schedule can begin. A rate of requests includes those of `on_start`, so it cannot wait."""
+        return True
 
     def new_pace(self, user: Any) -> Pace:
         """The clock for a lane of one of swarmproof's users."""

@@ -10,6 +10,7 @@ process alone has all.
 """
 
 import logging
+from collections.abc import Iterator
 from itertools import pairwise
 from time import monotonic_ns
 from typing import Any, Final
@@ -29,6 +30,7 @@ from swarmproof.load.timing.open_load import START_LEAD_NS, OpenLoad
 from swarmproof.load.timing.task_load import TaskLoad
 from swarmproof.records.clock import check_wall_clock, clock_name, read_clock, shift_ns
 from swarmproof.records.measurements.offered import TASKS
+from swarmproof.records.rates import parse_stages
 from swarmproof.records.recorder import recorder
 
 logger = logging.getLogger(__name__)
@@ -40,6 +42,8 @@ SHARE: Final = "swarmproof_share"
 RESHARE_LEAD_NS: Final = 1_000_000_000
 # At the start the master waits this long for all workers to have users, and then begins with those that have.
 ALL_WANT_WITHIN_S: Final = 2.0
+# A rate of tasks begins after this long, even if no user has passed `on_start`.
+READY_WITHIN_S: Final = 30.0
 LOOK_EVERY_S: Final = 0.1
 # Workers hear of the end a little late: their counts may differ from the schedule by the arrivals of this long.
 END_TOLERANCE_NS: Final = 500_000_000
@@ -154,7 +158,7 @@ class Worker:
             self._greenlet = None
 
     def want(self) -> None:
-        self._say(True)
+        self._say(self._wants or _is_ready(self._environment))
 
     def _say(self, wants: bool) -> None:
         if wants != self._wants:
@@ -166,8 +170,8 @@ class Worker:
         while True:
             gevent.sleep(LOOK_EVERY_S)
             load = open_load.of(self._environment)
-            users = (greenlet.args[0] for greenlet in self._environment.runner.user_greenlets if greenlet.args)
-            self._say(load is not None and any(map(load.schedules, users)))
+            has_users = load is not None and any(map(load.schedules, _users(self._environment)))
+            self._say(has_users and (self._wants or _is_ready(self._environment)))
 
     def on_share(self, msg: Any, **_: Any) -> None:
         load = open_load.of(self._environment)
@@ -188,6 +192,36 @@ class Worker:
             )
         load.start(origin_ns)
         load.share(Share(from_ns, data["index"], data["count"]))
+
+
+def _users(environment: Any) -> Iterator[Any]:
+    return (greenlet.args[0] for greenlet in environment.runner.user_greenlets if greenlet.args)
+
+
+def _is_ready(environment: Any) -> bool:
+    within_s = getattr(environment.parsed_options, "run_ready_within_s", 0.0)
+    return (load := open_load.of(environment)) is not None and load.is_ready(_users(environment), within_s)
+
+
+def _ready_within_s(parsed_options: Any) -> float:
+    """Return how long the schedule may wait for logins. That must not push a stage beyond the run time."""
+    if not (run_time_s := getattr(parsed_options, "run_time", None)):
+        return READY_WITHIN_S
+    durations_s = [stage.duration_s or 0.0 for stage in parse_stages(own_option(parsed_options, "rate"))]
+    is_timed_by_run = len(durations_s) > 1 and not durations_s[-1]
+    return 0.0 if is_timed_by_run else float(min(READY_WITHIN_S, (run_time_s - sum(durations_s)) / 2))
+
+
+def _begin_alone(environment: Any, load: OpenLoad, earliest_ns: int) -> None:
+    """Begin the schedule of a process without workers, as soon as its users are ready."""
+    if open_load.of(environment) is not load:  # the test has ended
+        return
+    if not _is_ready(environment):
+        gevent.spawn_later(LOOK_EVERY_S, _begin_alone, environment, load, earliest_ns)
+        return
+    environment.open_load_origin_ns = max(earliest_ns, monotonic_ns())
+    load.start(environment.open_load_origin_ns)
+    load.share(Share(0, 0, 1))
 
 
 def _checked_scope(environment: Any) -> RateScope:
@@ -213,6 +247,7 @@ def _announce(environment: Any, scope: RateScope) -> None:
     if environment.parsed_options is not None:
         environment.parsed_options.run_rate_scope = list(scope)
     if scope.counts:
+        environment.parsed_options.run_ready_within_s = _ready_within_s(environment.parsed_options)
         logger.info("--rate counts %s", scope.counts)
     if scope.unscheduled and scope.counts != TASKS:
         names = ", ".join(scope.unscheduled)
@@ -279,9 +314,7 @@ def _on_init(environment: Any, **_: Any) -> None:
         if worker is not None:
             worker.start()
         else:
-            environment.open_load_origin_ns = monotonic_ns() + START_LEAD_NS
-            load.start(environment.open_load_origin_ns)
-            load.share(Share(0, 0, 1))
+            _begin_alone(environment, load, monotonic_ns() + START_LEAD_NS)
 
     def end(**_: Any) -> None:
         for side in (master, worker):

@@ -5,13 +5,14 @@ If any free user could take them, quick classes would absorb the starts of a sta
 """
 
 from collections import OrderedDict, deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from time import monotonic_ns
 from typing import Any, Final
 
 import gevent
 from gevent import get_hub, getcurrent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.task_starts import GreenletSchedule, note_request, note_request_end
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.timing.arrivals import Arrivals
@@ -52,6 +53,7 @@ class TaskLoad(OpenLoad):
         super().__init__(arrivals, needed, unscheduled)
         self._classes: dict[type, _UserClass] = {}
         self._dropped = 0  # from the backlogs; `arrivals` counts what is or was in them as issued
+        self._created_ns, self._first_ready_ns = monotonic_ns(), 0
 
     def new_pace(self, user: Any) -> Pace:
         return _TaskPace()
@@ -62,12 +64,27 @@ class TaskLoad(OpenLoad):
             return None
         group = self._classes.setdefault(type(user), _UserClass())
         group.users += 1
+        self._first_ready_ns = self._first_ready_ns or monotonic_ns()
 
         def leave(_: Any) -> None:
             group.users -= 1
 
         getcurrent().rawlink(leave)
         return _Member(self, group, user)
+
+    def is_ready(self, users: Iterable[Any], within_s: float) -> bool:
+        """Tasks that fell due during the logins would be late, so wait until the users have passed `on_start`.
+
+        Some never do, and a ramp keeps adding more. So the others get twice as long as the first one took.
+        """
+        waited_ns = monotonic_ns() - self._created_ns
+        if waited_ns >= within_s * NS_PER_S:
+            return True
+        if not self._first_ready_ns:
+            return False
+        if waited_ns >= 2 * (self._first_ready_ns - self._created_ns):
+            return True
+        return sum(group.users for group in self._classes.values()) >= sum(map(self.schedules, users))
 
     def wait_in(self, group: _UserClass) -> int:
         """Sleep until a start of this class is due, and return its due time."""

@@ -160,6 +160,8 @@ class Evidence:
         self.destinations: Counter[str] = Counter()
         #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
         self.acknowledged_by: Counter[str] = Counter()
+        #: Ledger -> the monotonic second of its last acknowledged write. A load without a run time waits for one.
+        self.last_writes: dict[str, int] = {}
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.
         self.diverted: Counter[str] = Counter()
         self.diverted_to: dict[str, set[str]] = {}
@@ -247,6 +249,9 @@ class Evidence:
     def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
         _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
 
+    def note_write(self, ledger: str) -> None:
+        self.last_writes[ledger] = time.monotonic_ns() // NS_PER_S
+
     def count_diversion(self, operation: str, path: str = "") -> None:
         _count_bounded(self.diverted, {operation: 1})
         self._note_diversion(operation, path)
@@ -301,6 +306,8 @@ class Evidence:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
         if streams := self.streams.take():
             taken["streams"] = streams
+        if self.last_writes:
+            taken["last_writes"], self.last_writes = self.last_writes, {}
         if self.blocked:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
@@ -345,6 +352,8 @@ class Evidence:
         self.intervals.update(_names(taken.get("intervals", ())))
         for where, (count, longest_s) in taken.get("blocked", {}).items():
             self.add_blocked(str(where), int(count), float(longest_s))
+        for ledger, second in _counts(taken.get("last_writes", {})).items():
+            self.last_writes[ledger] = max(self.last_writes.get(ledger, 0), second + shift_s)
         if "users_until_s" in taken:
             self.users_until_s = max(self.users_until_s or 0, int(taken["users_until_s"]) + shift_s)
 

@@ -117,7 +117,11 @@ class LoadInfo(JsonRecord):
     versions: Mapping[str, str] = EMPTY
     arguments: Sequence[str] = ()
     run_time_s: float | None = NULL
-    #: With `--reset-stats`: when all users were running.
+    #: The length of the rate's stages, if the load ends with them.
+    stages_s: float | None = None
+    has_shape: bool = False
+    has_warm_up: bool = False
+    #: The end of the plan's `warm_up`, or with `--reset-stats` when all users were running.
     warm_up_end_ns: int | None = None
 
     # Written when it ends.

@@ -61,10 +61,13 @@ class CurrentPhase(JsonRecord):
     cap_s: float | None = None
     #: When the phase will end, if that is known, in seconds after the start of the load.
     until_s: float | None = None
+    #: Why it lasts longer than usual.
+    reason: str = ""
 
     def describe(self) -> str:
         """Return a text such as "closing window: waiting for a write to orders (until 95 s at most)"."""
         text = self.name if self.until_s is None else f"{self.name} until {self.until_s:.0f} s"
+        text += f" ({self.reason})" if self.reason else ""
         if not self.awaited:
             return text
         cap = "" if self.cap_s is None else f" (until {self.cap_s:.0f} s at most)"

@@ -66,6 +66,11 @@ def task_file(run: RunDirectory, step: str = APPLICATION) -> Path:
     return run.nodes_dir / f".read-{step}.json"
 
 
+def end_load_file(run: RunDirectory) -> Path:
+    """Return the path of the file that tells Locust to end a load without a run time."""
+    return run.nodes_dir / ".end-load"
+
+
 def release_file(run: RunDirectory) -> Path:
     """Return the path of the file that tells Locust to wait for no further task."""
     return run.nodes_dir / ".read-released"

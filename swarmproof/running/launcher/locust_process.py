@@ -93,6 +93,8 @@ class Load:
     env: Mapping[str, str] = field(default_factory=dict)
     pods: "WorkerJob | None" = None  # a started Job, whose pods run the workers
     is_host_fixed: bool = False
+    warm_up_s: float = 0.0
+    has_faults: bool = False
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -134,7 +136,8 @@ class LocustFleet:
         self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
         launch = load.launch
         source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
-        has_end = load.run_time_s is not None or load.web_port is not None or launch.may_be_endless
+        has_run_time = load.run_time_s is not None
+        has_end = has_run_time or load.has_faults or load.web_port is not None or launch.may_be_endless
         self._environment = dict(load.env) | own_environment(load.env) | environment_for_children()
         if source != USER_SCRIPT:  # numpy's BLAS threads spin when they start, and only a user's script might need them
             self._environment["OPENBLAS_NUM_THREADS"] = "1"
@@ -142,7 +145,15 @@ class LocustFleet:
             self._environment[GATEWAY_VARIABLE] = json.dumps([load.pods.gateway.url, load.pods.loaded_names])
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
-        self._source, self._context = source, PlanContext(targets, has_end, load.links, load.is_host_fixed)
+        self._source = source
+        self._context = PlanContext(
+            targets,
+            has_end,
+            load.links,
+            load.is_host_fixed,
+            load.warm_up_s,
+            holds_last_stage=has_run_time and load.has_faults,
+        )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
         self.workers: list[ChildProcess] = []

@@ -99,7 +99,9 @@ class LoadTable(BaseModel):
     max_lateness: Duration | None = Field(None, gt=0)
     """Open-loop load: a request that no user could send within this time is dropped and counted; 10 s by default."""
     run_time: Duration | None = None
-    """Duration of the load. Required here or as `-t`, except with `--web` or a load shape that ends."""
+    """Duration of the load. Without it, a run with faults [ends by itself](faults.md#phases-of-a-run)."""
+    warm_up: Duration | None = None
+    """The start of the load that the baseline, figures and thresholds leave out. Faults' times include it."""
     workers: int = Field(0, ge=0, le=256)
     """Locust worker processes; 0 is one process for everything."""
     kubernetes: KubernetesTable | None = None

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from swarmproof.faults.scheduling.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.traffic.idle_pods import why_some_are_idle
 from swarmproof.records.periods import show_s
+from swarmproof.records.rates import last_stage_end_s
 from swarmproof.running.plan.schema import Plan
 
 #: The files that a Locust process has open besides its users' connections: modules, records and watchers.
@@ -16,6 +17,8 @@ def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
     """One warning for each setting of the plan that cannot have its intended effect."""
     return [
         *_never_reached(plan, schedule),
+        *_long_warm_up(plan, schedule),
+        *_held_stage(plan, schedule),
         *_too_few_descriptors(plan),
         *_no_peers(plan),
         *_of_systems(plan),
@@ -53,8 +56,14 @@ def _no_peers(plan: Plan) -> list[str]:
     ]
 
 
+def _length_s(plan: Plan, schedule: Sequence[ScheduledFault]) -> float | None:
+    if plan.load.run_time is not None:
+        return plan.load.run_time
+    return last_stage_end_s(plan.load.schedule(), has_other_end=bool(schedule))
+
+
 def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
-    run_time_s = plan.load.run_time
+    run_time_s = _length_s(plan, schedule)
     if run_time_s is None:
         return []
     found = []
@@ -77,6 +86,22 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
             if limit.phase is not None or (limit.needs_a_fault and plan.fault)  # `recovery` also covers other outages
         ]
     return [f"{sentence}; a longer run (-t) would reach it" if plan.fault else sentence for sentence in found]
+
+
+def _long_warm_up(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
+    if not (warm_up_s := plan.load.warm_up):
+        return []
+    if (length_s := _length_s(plan, schedule)) is not None and length_s <= warm_up_s:
+        return [f"the run ends within its warm_up of {show_s(warm_up_s)}, so the figures will include the warm-up"]
+    early = [fault.spec for fault in schedule if fault.due_s <= warm_up_s and not fault.spec.is_conditional]
+    return [f"{spec.describe()} leaves no baseline after the warm_up of {show_s(warm_up_s)}" for spec in early[:1]]
+
+
+def _held_stage(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
+    stages_s = last_stage_end_s(plan.load.schedule(), has_other_end=True)
+    if not (schedule and stages_s and stages_s < (plan.load.run_time or 0)):
+        return []
+    return [f"the rate's stages take {show_s(stages_s)}; a plan with faults holds the last rate until its run time"]
 
 
 def _first_s(spec: FaultSpec) -> float:

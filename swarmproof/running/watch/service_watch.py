@@ -201,6 +201,16 @@ class ServiceWatch:
         before, self.absences = self.absences, found
         return before != self.absences
 
+    def coming_back(self) -> list[str]:
+        """The services that are being restarted or fail their health check, unless the plan tolerates that."""
+        is_away = {one.service: one.ready_ns is None for one in sorted(self.absences, key=lambda one: one.down_ns)}
+        return [
+            service.member.name
+            for service in self._all()
+            if is_away.get(service.member.name) or service.is_in_crash_loop() or service.failing_ns
+            if not self._allows("unhealthy", service.member)
+        ]
+
     def note_exit(self, process: Node, message: str, *, follows_fault: bool) -> None:
         """Record an exit that no fault asked for. Any thread may call it."""
         now_ns = time.monotonic_ns()

@@ -194,11 +194,19 @@ class RunExtension:
 
     @property
     def _is_warming_up(self) -> bool:
-        """With --reset-stats, until all users have been spawned once. Workers get it with the master's options."""
+        """For a plan's `warm_up`, and with --reset-stats until all users are spawned. Workers get it as an option."""
         return bool(getattr(self.environment.parsed_options, "run_warming_up", False))
 
     def _on_spawned(self, **_: Any) -> None:
-        """End the warm-up. Its records are marked but kept, because the correctness checks need them."""
+        if not getattr(self.environment.parsed_options, "run_warm_up_s", 0):
+            self._end_warm_up()
+
+    def _end_planned_warm_up(self, **_: Any) -> None:
+        self._end_warm_up()
+        self.environment.stats.reset_all()  # as Locust does for --reset-stats
+
+    def _end_warm_up(self) -> None:
+        """Its records are marked but kept, because the correctness checks need them."""
         self._write_metrics()
         if self.loading and recorder.warming_up:
             recorder.gather()

@@ -33,14 +33,16 @@ class LoadEnd:
     has_setup_timed_out: bool = False
     #: Early, and without any of the other causes.
     is_by_script: bool = False
+    #: After the last stage of the rate, or by the supervisor.
+    is_planned: bool = False
 
     def note_stopping(self, run: RunDirectory | None, start_ns: int, *, is_quitting: bool) -> None:
         """Call it in the greenlet that stops the test. After a signal, Locust announces `is_quitting` before that."""
         options = self.environment.parsed_options
         self.stopping_ns = time.monotonic_ns()
         elapsed_s, run_time_s = (self.stopping_ns - start_ns) / 1e9, getattr(options, "run_time", None) or 0
-        is_end_of_shape = gevent.getcurrent() is self.environment.runner.shape_greenlet
-        is_early = elapsed_s < run_time_s - _EARLY_BY_S and not (self.has_setup_timed_out or is_end_of_shape)
+        is_complete = self.is_planned or gevent.getcurrent() is self.environment.runner.shape_greenlet
+        is_early = elapsed_s < run_time_s - _EARLY_BY_S and not (self.has_setup_timed_out or is_complete)
         self.is_by_script = is_early and not (is_quitting or self.aborted or self.unreachable or self.is_by_hand)
         if is_early and is_quitting and run and not is_planned(options):
             text = f"a signal ended the run after {elapsed_s:.1f} s of {run_time_s:g} s"

@@ -18,15 +18,12 @@ from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.conclusion.summary import print_summary, stream_of
-from swarmproof.load.fleet.distributed import clock_offsets, loopback_targets
-from swarmproof.load.fleet.distributed.last_reports import Outstanding, wait_for_last_reports
-from swarmproof.load.fleet.distributed.lost_requests import Unreported
-from swarmproof.load.fleet.distributed.lost_workers import LostWorkers
+from swarmproof.load.fleet.distributed import loopback_targets
 from swarmproof.load.fleet.distributed.master_watch import this_process
-from swarmproof.load.fleet.distributed.receipts import RECEIPT
-from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Receiver
+from swarmproof.load.fleet.distributed.record_transfer import HELLO, USERS_START
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.fleet.load_control.planned_times import WARM, PlannedTimes, warm_up_s
 from swarmproof.load.fleet.load_control.rate_scope import rate_scope
 from swarmproof.load.fleet.monitoring.metrics import MetricsServer
 from swarmproof.load.fleet.monitoring.metrics import serve as serve_metrics
@@ -35,6 +32,7 @@ from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.processes.conclusion import Conclusion
 from swarmproof.load.fleet.processes.load_end import LoadEnd
 from swarmproof.load.fleet.processes.statistics_reset import StatisticsReset
+from swarmproof.load.fleet.processes.worker_reports import WorkerReports
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.fleet.recording.histograms import Results
@@ -78,6 +76,7 @@ class Commander(RunExtension):
         self.start_ns = self.end_ns = 0
         self.timer = RunTimer(environment, self._on_users_start, self._on_setup_timeout)
         self._ending = LoadEnd(environment)
+        self._planned = PlannedTimes(environment, self._end_planned_warm_up, self._end_as_planned)
         self._quitter: Any = None  # the greenlet that shuts Locust down
         self._is_cancelled = False  # whether Ctrl-C has interrupted the shutdown
         self._starter: Any = None  # the greenlet that starts a test in the web UI, until that test stops
@@ -92,12 +91,7 @@ class Commander(RunExtension):
         self.health = Health()
         self.offered = Offered()
         self._little = self.loading.little if self.loading else LittlesLaw()
-        # Of a master's workers.
-        self._workers = LostWorkers(environment.runner)
-        self._receiver: Receiver | None = None
-        self._unreported = Unreported()
-        self._outstanding = Outstanding()
-        self._clocks = clock_offsets.attach(environment.runner, str)
+        self._workers = WorkerReports(environment.runner, self._add, self._on_worker_report)
         if self.is_master:
             environment.runner.register_message(HELLO, self._on_hello)
             environment.runner.register_message(USERS_START, self._on_worker_users_start)
@@ -154,7 +148,7 @@ class Commander(RunExtension):
         complete_csv_files()
         self.timer.install()
         self.environment.events.reset_stats.add_listener(self._on_reset_stats)
-        self.environment.events.worker_report.add_listener(self._on_worker_report)
+        self.environment.events.worker_report.add_listener(self._workers.receive)
         self.environment.events.quitting.add_listener(self._on_quitting)
         prepend_listener(self.environment.events.quitting, self._conclude)  # Locust calls them in reverse order
 
@@ -167,17 +161,18 @@ class Commander(RunExtension):
             self._conclusion.wait()  # new writes must not meet the final reads of the previous test
             if self._progress:
                 self._progress.close()
-            self.run = self._recorded_run = self._receiver = self._progress = None
+            self.run = self._recorded_run = self._progress = None
             self.is_pending, self.is_recording, self.problem = True, False, ""
             self.store, self.health, self.offered = LatencyStore(), Health(), Offered()
             self.start_ns = self.end_ns = 0
-            self._workers.start()
+            self._workers.forget()
             self._conclusion.expect()
         self._reset = StatisticsReset()
         super()._before_test_start()
 
     def _begin(self) -> bool:
-        self._outstanding, self._ending = Outstanding(), LoadEnd(self.environment)
+        self._ending = LoadEnd(self.environment)
+        self._workers.forget()
         self._results.forget()
         options = self.environment.parsed_options
         options.run_is_recorded = needs_records(self.environment)  # workers get it with the other options
@@ -197,13 +192,12 @@ class Commander(RunExtension):
         options.run_master = this_process()
         options.run_network = loopback_targets.this_network()
         options.run_users = options.num_users  # Locust keeps this one to itself
-        options.run_warming_up = bool(self.environment.reset_stats)
+        options.run_warm_up_s = warm_up_s(self.environment)
+        options.run_warming_up = bool(self.environment.reset_stats or options.run_warm_up_s)
         self._clock = read_clock()
         self.health = Health()
         scope = rate_scope(self.environment)
         self.offered = Offered(own_option(options, "rate"), counts=scope.counts)
-        self._workers.start()
-        self._unreported.start()
         self.start_ns, self.end_ns = time.monotonic_ns(), 0  # until `_on_users_start`
         self.store = LatencyStore(self._clock, self.start_ns)
         self.limits = thresholds.given(options)
@@ -219,9 +213,7 @@ class Commander(RunExtension):
             self.loading.start(self.run.path, f"standalone-{os.getpid()}")
             return True
         self._little.start()
-        self._receiver = Receiver(self.run)
-        if self._clocks:
-            self._clocks.start(self.run)
+        self._workers.receive_into(self.run)
         return True
 
     def _on_worker_users_start(self, msg: Any, **_: Any) -> None:
@@ -230,13 +222,14 @@ class Commander(RunExtension):
 
     def _on_users_start(self, start_ns: int) -> None:
         """Set the origin of the recorded duration and of the faults, which is also that of the run time."""
+        self._planned.start(self.run, start_ns)
         if not self.is_recording or self.run is None:
             return
         self.start_ns = self.store.start_ns = start_ns
         start_time = time.time() - (time.monotonic_ns() - start_ns) / 1e9
         update_load_info(self.run, LoadInfo(start_ns=start_ns, start_time=start_time))
         if self.environment.reset_stats and not self._is_warming_up:  # Locust waits only briefly for its workers
-            self._end_warm_up(self.run, start_ns)
+            self._measure_from(start_ns)
 
     def _on_setup_timeout(self) -> None:
         self._ending.has_setup_timed_out = True
@@ -290,15 +283,17 @@ class Commander(RunExtension):
             logger.error("aborting the run because %s", missed)
             self._end_early()
 
+    def _end_as_planned(self) -> None:
+        self._ending.is_planned = True
+        self._end_early()
+
     def _end_early(self) -> None:
         runner = self.environment.runner
         # Not from the ticker itself, which the end of the run kills. The web UI stays for a next run.
         gevent.spawn(runner.stop if self.environment.web_ui else runner.quit)
 
     def _on_hello(self, msg: Any, **_: Any) -> None:
-        if msg.data.get("is_remote") is False:
-            self._workers.has_files_here(msg.node_id)
-        self._outstanding.heard(msg.node_id, is_last=False)
+        self._workers.note_hello(msg.node_id, has_files_here=msg.data.get("is_remote") is False)
         if (ports := msg.data.get("unreachable_ports")) and not self._ending.unreachable:
             self._ending.unreachable = (
                 f"worker {msg.node_id} is on another machine and cannot reach the targets on loopback "
@@ -308,53 +303,44 @@ class Commander(RunExtension):
             if is_planned(self.environment.parsed_options):
                 self._end_early()
 
-    def _on_worker_report(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
-        report = data.get(REPORT_KEY)
-        if not report or not self._receiver or not self._receiver.is_current(report):
-            return
-        try:
-            deltas = self._receiver.accept(report)
-            for delta in deltas:
-                self.store.add(delta)
-            self._unreported.heard(client_id, deltas)
-            if self._receiver.lacking:
-                self.environment.runner.send_message(RESEND, self._receiver.lacking, client_id=client_id)
-            self._outstanding.heard(client_id, is_last=report.get("is_last", True) and not self._receiver.lacking)
-            if report.get("wants_receipt"):  # part of the backlog of a worker that has stopped
-                self.environment.runner.send_message(RECEIPT, client_id=client_id)
-                if not self._receiver.lacking:
-                    self._outstanding.progress.restart()
-            self.health.add(client_id, report["health"])
-            self.offered.add(report["offered"])
-            self._little.add(client_id, report["little"])
-            conclusion = self._conclusion
-            conclusion.workers_exit_code = conclusion.workers_exit_code or int(report.get("exit_code", 0))
-        except (ValueError, KeyError, TypeError, OSError) as error:
-            logger.error("invalid report from worker %s: %s", client_id, error)
+    def _on_worker_report(self, worker: str, report: dict[str, Any]) -> None:
+        self.health.add(worker, report["health"])
+        self.offered.add(report["offered"])
+        self._little.add(worker, report["little"])
+        conclusion = self._conclusion
+        conclusion.workers_exit_code = conclusion.workers_exit_code or int(report.get("exit_code", 0))
 
     def _on_spawned(self, **_: Any) -> None:
+        if self.run and self.environment.reset_stats and not (self._is_warming_up or self._ending.stopping_ns):
+            self._on_reset_stats()  # Locust resets after every change of the users
         super()._on_spawned()
-        if self.run is None or self._ending.stopping_ns:
-            return
-        if self._is_warming_up:
+
+    def _end_warm_up(self) -> None:
+        super()._end_warm_up()
+        if self.run and self._is_warming_up and not self._ending.stopping_ns:
             self.environment.parsed_options.run_warming_up = False
             self._reset.note(ends_warm_up=True)
-            self._end_warm_up(self.run, self.reset_ns)
-        elif self.environment.reset_stats:  # Locust resets after every change of the users
-            self._on_reset_stats()
+            self._measure_from(self.reset_ns)
 
-    def _end_warm_up(self, run: RunDirectory, at_ns: int) -> None:
+    def _end_planned_warm_up(self, **_: Any) -> None:
+        super()._end_planned_warm_up()
+        if self.is_master:
+            self.environment.runner.send_message(WARM)
+
+    def _measure_from(self, at_ns: int) -> None:
+        assert self.run is not None
         self.store.end_warm_up(at_ns)
-        update_load_info(run, LoadInfo(warm_up_end_ns=at_ns))
+        update_load_info(self.run, LoadInfo(warm_up_end_ns=at_ns))
 
     def _on_reset_stats(self, **_: Any) -> None:
         self._reset.note()
-        self._unreported.reset()
+        self._workers.unreported.reset()
 
     # -- a test ends -------------------------------------------------------------------------------------------
 
     def _on_test_stopping(self, **_: Any) -> None:
         self._starter, self._stopper = None, gevent.getcurrent() if self.environment.web_ui else None
+        self._planned.cancel()
         if self.run and not self._ending.stopping_ns:
             self._reset.observe(self.run, self.start_ns)
         self._ending.note_stopping(self.run, self.start_ns, is_quitting=self._quitter is not None)
@@ -367,13 +353,12 @@ class Commander(RunExtension):
             self._stopper = None
 
     def _end(self) -> None:
-        if self._clocks:
-            self._clocks.stop()
+        self._workers.stop_clocks()
         self.end_ns = self.store.end_ns = self._ending.note_stopped(self.run)
         if self.environment.web_ui:
             if self._quitter is None:
                 with self._conclusion.publishing_progress(self.run):
-                    self._workers.lost |= self._outstanding.wait()
+                    self._workers.wait_after_stop()
             self._finish(is_last=False)
             if self._quitter is None and self.run is not None:
                 self._conclusion.conclude_in_background(self.run, self.store, self._export)
@@ -401,9 +386,8 @@ class Commander(RunExtension):
                     gevent.kill(self._quitter, KeyboardInterrupt)
         self._quitter = gevent.getcurrent()
         if self.is_master and self.is_recording:
-            self._workers.look()  # one may have gone missing since the last second
             with self._conclusion.publishing_progress(self.run):
-                self._workers.lost |= wait_for_last_reports(self.environment.runner, self._outstanding.progress)
+                self._workers.wait_after_quit()
 
     def _conclude(self, **_: Any) -> None:
         """Conclude the last test and set the exit code. It is the last listener of `quitting`, after the script's."""
@@ -471,8 +455,7 @@ class Commander(RunExtension):
 
     def _finish(self, *, is_last: bool) -> None:
         """Complete run.json and write the tables; may be called again when more has arrived."""
-        if self._receiver:
-            self._receiver.note_incomplete_files()
+        self._workers.note_incomplete_files()
         if self.run is None:
             return
         try:
@@ -501,8 +484,8 @@ class Commander(RunExtension):
     def _note_end(self, run: RunDirectory, *, is_last: bool) -> None:
         """Add to run.json how the load ended. `is_last`: all workers have sent their last report."""
         environment, load = self.environment, read_run_info(run).load
-        workers = LoadInfo.from_json(self._workers.facts())
-        lost, unsalvaged = list(workers.lost_workers), list(workers.unsalvaged_workers)
+        workers = self._workers.load_info(self.store, self.recorded)
+        lost = workers.lost_workers
         feeds = environment.used_up_feeds() if hasattr(environment, "used_up_feeds") else []
         load |= workers | LoadInfo(
             end_ns=self.end_ns or time.monotonic_ns(),
@@ -512,12 +495,10 @@ class Commander(RunExtension):
             errors=[RequestError.from_json(one) for one in errors_of(environment.runner)],
         )
         for entries in (
-            self._clocks.facts() if self._clocks else {},
             self.health.facts(),
             kernel_times(environment.parsed_options, self.health),
             self.offered.facts(),
             self._little.facts() if applies(environment, self.offered.rate) else {},
-            self._unreported.facts(self.store, self.recorded(), lost, unsalvaged) if lost else {},
         ):
             load |= LoadInfo.from_json(entries)
         if is_last and lost and self.offered.rate and hasattr(environment, "open_load_due"):

@@ -19,6 +19,7 @@ from swarmproof.load.fleet.distributed.loopback_targets import unreachable_ports
 from swarmproof.load.fleet.distributed.master_watch import MasterWatch
 from swarmproof.load.fleet.distributed.receipts import Receipts
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Shipper
+from swarmproof.load.fleet.load_control.planned_times import WARM
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.fleet.startup.launch import is_planned
@@ -49,6 +50,7 @@ class Worker(RunExtension):
         self._receipts = Receipts(environment.runner)
         clock_offsets.attach(environment.runner, lambda: self._process)
         environment.runner.register_message(RESEND, self._on_resend)
+        environment.runner.register_message(WARM, self._end_planned_warm_up)
 
     def listen(self) -> None:
         super().listen()

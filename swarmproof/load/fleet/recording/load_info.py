@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction import redact_data
+from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.evidence import TASKS_STARTED, TASKS_WITH_REQUEST, Evidence
@@ -36,6 +37,9 @@ def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], 
         versions=versions(),
         arguments=without_secrets(sys.argv[1:]),
         run_time_s=getattr(options, "run_time", None),
+        stages_s=stages_s(environment),
+        has_shape=environment.shape_class is not None,
+        has_warm_up=getattr(options, "run_warming_up", False),
     ).to_json()
 
 

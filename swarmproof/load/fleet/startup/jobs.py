@@ -25,22 +25,25 @@ STATED_TCP_VARIABLE: Final = "SWARMPROOF_STATED_TCP"
 
 
 class PlanContext(NamedTuple):
-    """What a user's locustfile must know about the plan."""
+    """What Locust must know about the plan."""
 
     #: The addresses of the plan's targets, the one to be loaded first. Empty if the plan names a host.
     addresses: Sequence[str]
-    #: Whether something other than the locustfile ends the load: a run time, the web UI or Ctrl-C.
+    #: Whether something besides the locustfile and the rate ends the load: a run time, the supervisor or the user.
     has_end: bool
     #: For each target's port, the port of the proxy in front of it.
     links: Mapping[int, int]
     #: Whether the host must be one that the supervisor has checked.
     is_host_fixed: bool = False
+    warm_up_s: float = 0.0
+    #: Whether the rate's last stage goes on until the run time, for which faults are scheduled.
+    holds_last_stage: bool = False
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":
         """Restore a context from its JSON form, in which the ports of `links` have become strings."""
-        addresses, has_end, links, is_host_fixed = fields
-        return cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, is_host_fixed)
+        addresses, has_end, links, *others = fields
+        return cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, *others)
 
 
 @dataclass(frozen=True)

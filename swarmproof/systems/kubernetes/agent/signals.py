@@ -118,6 +118,7 @@ class Pause(_InPod):
     def follow(self, injection: Injection) -> None:
         """End the fault once nothing is paused any more. Otherwise the rest of its time would excuse failures."""
         end_s = (injection.in_force_ns or 0) / 1e9 + (injection.heal_after_s or math.inf)
+        injection.is_held = injection.heal_after_s is None
         while time.monotonic() + _LOOK_EVERY_S < end_s and not injection.healing.wait(_LOOK_EVERY_S):
             for member in _members(injection):
                 member.process.is_paused &= _processes(injection, member).is_paused(any)

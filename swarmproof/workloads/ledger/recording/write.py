@@ -187,6 +187,8 @@ class Write:
 
     def _log_end(self, log: LedgerLog, status: str, trace: BlockTrace, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
+        if status == OK:
+            recorder.evidence.note_write(self._writer.name)
         log.end_write(
             self._number,
             self._ref,

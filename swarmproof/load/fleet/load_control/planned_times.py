@@ -1,0 +1,95 @@
+"""Ends a plan's warm-up, and ends the load after the last stage of its rate or when the supervisor asks for it.
+
+The supervisor examines the evidence, so that the generator only looks for a file. A signal would not do: after
+SIGTERM, Locust writes no HTML report and its web UI is gone.
+"""
+
+import contextlib
+import math
+import time
+from collections.abc import Callable
+from typing import Any, Final
+
+import gevent
+from gevent.pool import Group
+from locust.runners import STATE_SPAWNING
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.startup.jobs import PlanContext
+from swarmproof.load.locust_adapter.run_time import SETUP_WITHIN_S
+from swarmproof.load.own_options import own_option
+from swarmproof.records.rates import last_stage_end_s
+from swarmproof.records.run.read_protocol import end_load_file
+from swarmproof.records.run_directory import RunDirectory
+
+#: Master to workers: the plan's warm-up is over.
+WARM: Final = "swarmproof_warm"
+_LOOK_EVERY_S: Final = 0.25
+
+
+def _plan_of(environment: Any) -> PlanContext | None:
+    """Return None without a supervisor."""
+    context: PlanContext | None = getattr(environment, "plan_context", None)
+    return context
+
+
+def stages_s(environment: Any) -> float | None:
+    """Return the length of the rate's stages if they end this test. A load shape has its own end."""
+    options, plan = environment.parsed_options, _plan_of(environment)
+    if environment.shape_class or (plan and plan.holds_last_stage):
+        return None
+    with contextlib.suppress(ValueError):  # a wrong rate in the start form is reported elsewhere
+        return last_stage_end_s(own_option(options, "rate"), has_other_end=plan is None or plan.has_end)
+    return None
+
+
+def warm_up_s(environment: Any) -> float:
+    """Return the length of the plan's warm-up; 0 if it has none, or if nothing would be left to measure."""
+    length_s = min(environment.parsed_options.run_time or math.inf, stages_s(environment) or math.inf)
+    return plan.warm_up_s if (plan := _plan_of(environment)) and plan.warm_up_s < length_s else 0.0
+
+
+class PlannedTimes:
+    """The timers of one test in a master or local runner, from the start of its users until `cancel`."""
+
+    def __init__(self, environment: Any, end_warm_up: Callable[[], None], end_load: Callable[[], None]) -> None:
+        self._environment, self._end_warm_up, self._end_load = environment, end_warm_up, end_load
+        self._timers = Group()
+
+    def start(self, run: RunDirectory | None, start_ns: int) -> None:
+        self.cancel()
+        if (length_s := stages_s(self._environment)) is not None:
+            self._timers.spawn(self._follow_stages, length_s)
+        if run and _plan_of(self._environment):
+            if warm_s := warm_up_s(self._environment):
+                self._timers.spawn(self._warm_up, start_ns / NS_PER_S + warm_s)
+            if not self._environment.parsed_options.run_time:
+                self._timers.spawn(self._follow_supervisor, run)
+
+    def cancel(self) -> None:
+        self._timers.kill(block=False)
+
+    def _warm_up(self, until_s: float) -> None:
+        _sleep_until(until_s)
+        while self._environment.reset_stats and self._environment.runner.state == STATE_SPAWNING:
+            gevent.sleep(_LOOK_EVERY_S)
+        self._end_warm_up()
+
+    def _follow_stages(self, length_s: float) -> None:
+        environment = self._environment
+        latest_s = time.monotonic() + SETUP_WITHIN_S  # a master begins no schedule while no user follows it
+        while not environment.open_load_origin_ns and time.monotonic() < latest_s:
+            gevent.sleep(_LOOK_EVERY_S)
+        _sleep_until((environment.open_load_origin_ns / NS_PER_S or latest_s) + length_s)
+        self._end_load()
+
+    def _follow_supervisor(self, run: RunDirectory) -> None:
+        request = end_load_file(run)
+        while not request.exists():
+            gevent.sleep(_LOOK_EVERY_S)
+        self._end_load()
+
+
+def _sleep_until(due_s: float) -> None:
+    while (left_s := due_s - time.monotonic()) > 0:  # gevent counts from its cached time, and may wake early
+        gevent.sleep(left_s)

@@ -1,0 +1,99 @@
+"""What a master knows of its workers during one test: their records, their clocks, and which of them are lost."""
+
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from swarmproof.load.fleet.distributed import clock_offsets
+from swarmproof.load.fleet.distributed.last_reports import Outstanding, wait_for_last_reports
+from swarmproof.load.fleet.distributed.lost_requests import Unreported
+from swarmproof.load.fleet.distributed.lost_workers import LostWorkers
+from swarmproof.load.fleet.distributed.receipts import RECEIPT
+from swarmproof.load.fleet.distributed.record_transfer import REPORT_KEY, RESEND, Receiver
+from swarmproof.records.measurements.latency import Delta, LatencyStore
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run_directory import RunDirectory
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+class WorkerReports:
+    """`add` gets each delta, and `on_report` the worker's id with the whole report. A local runner gets no reports."""
+
+    def __init__(
+        self, runner: Any, add: Callable[[Delta], None], on_report: Callable[[str, dict[str, Any]], None]
+    ) -> None:
+        self._runner, self._add, self._on_report = runner, add, on_report
+        self._losses = LostWorkers(runner)
+        self._receiver: Receiver | None = None
+        self._outstanding = Outstanding()
+        self._clocks = clock_offsets.attach(runner, str)
+        self.unreported = Unreported()
+
+    @property
+    def lost(self) -> set[str]:
+        return self._losses.lost
+
+    def forget(self) -> None:
+        """Put the previous test away. Reports are ignored until `receive_into`."""
+        self._receiver, self._outstanding = None, Outstanding()
+        self._losses.start()
+        self.unreported.start()
+
+    def receive_into(self, run: RunDirectory) -> None:
+        self._receiver = Receiver(run)
+        if self._clocks:
+            self._clocks.start(run)
+
+    def look(self) -> None:
+        """Notice the workers that have gone missing."""
+        self._losses.look()
+
+    def note_hello(self, worker: str, *, has_files_here: bool) -> None:
+        if has_files_here:
+            self._losses.has_files_here(worker)
+        self._outstanding.heard(worker, is_last=False)
+
+    def receive(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
+        """The listener of Locust's `worker_report`."""
+        report, receiver = data.get(REPORT_KEY), self._receiver
+        if not report or not receiver or not receiver.is_current(report):
+            return
+        try:
+            deltas = receiver.accept(report)
+            for delta in deltas:
+                self._add(delta)
+            self.unreported.heard(client_id, deltas)
+            if receiver.lacking:
+                self._runner.send_message(RESEND, receiver.lacking, client_id=client_id)
+            self._outstanding.heard(client_id, is_last=report.get("is_last", True) and not receiver.lacking)
+            if report.get("wants_receipt"):  # part of the backlog of a worker that has stopped
+                self._runner.send_message(RECEIPT, client_id=client_id)
+                if not receiver.lacking:
+                    self._outstanding.progress.restart()
+            self._on_report(client_id, report)
+        except (ValueError, KeyError, TypeError, OSError) as error:
+            logger.error("invalid report from worker %s: %s", client_id, error)
+
+    def stop_clocks(self) -> None:
+        if self._clocks:
+            self._clocks.stop()
+
+    def wait_after_stop(self) -> None:
+        """Wait for the last reports of workers that stay for another test."""
+        self._losses.lost |= self._outstanding.wait()
+
+    def wait_after_quit(self) -> None:
+        self.look()  # one may have gone missing since the last second
+        self._losses.lost |= wait_for_last_reports(self._runner, self._outstanding.progress)
+
+    def note_incomplete_files(self) -> None:
+        if self._receiver:
+            self._receiver.note_incomplete_files()
+
+    def load_info(self, reported: LatencyStore, recorded: Callable[[], LatencyStore]) -> LoadInfo:
+        """Return their entries of run.json."""
+        info = LoadInfo.from_json(self._losses.facts() | (self._clocks.facts() if self._clocks else {}))
+        if lost := list(info.lost_workers):
+            info |= LoadInfo.from_json(self.unreported.facts(reported, recorded(), lost, list(info.unsalvaged_workers)))
+        return info
