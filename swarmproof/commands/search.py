@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from swarmproof.running.search.series import Settings
 
 DEFAULT_BUDGET = "10m"
+#: About fifty runs that pass their recovery deadline.
+SHRINK_BUDGET = "20m"
 DEFAULT_MAX_DISK = "1GB"
 
 #: Of `run`. They are left out of the command that a report shows.
@@ -174,7 +176,7 @@ def shrink(
         Path | None,
         typer.Option(metavar="FILE", help="The run's plan file, if it has moved or the run lacks its path."),
     ] = None,
-    budget: Budget = DEFAULT_BUDGET,
+    budget: Budget = SHRINK_BUDGET,
     max_disk: MaxDisk = DEFAULT_MAX_DISK,
     out: Out = RUNS,
     markdown: Markdown = None,

@@ -111,3 +111,14 @@ def qualify(self: Any, check: Any, workload: str = "") -> Any:
     from swarmproof.judge.weighing import weigh
 
     return weigh(*self.gaps_in(check, workload))
+
+
+def _ends_by_restart(candidate: Any) -> bool:
+    from swarmproof.faults.catalogue import CATALOGUE
+    from swarmproof.faults.recipes import Hold
+
+    kind = candidate.spec.kind
+    return candidate.hold is Hold.NONE and not kind.startswith("rolling") and CATALOGUE[kind].heal_word == "restart"
+
+
+ends_by_restart = property(_ends_by_restart)

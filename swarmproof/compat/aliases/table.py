@@ -196,6 +196,7 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("running.plan.load_tables", "Option Rate"),
     },
     "report.pages.page": _in("compat.aliases.pages", "PAGE SCRIPT STATIC_PAGE STYLE stacked_table"),
+    "running.search.explore.timing": _in("compat.aliases.explore_timing", "Timing recovered_only_after"),
     "running.search.explore.recipes": _in("compat.aliases.recipes", "RECIPES Recipe"),
     "report.comparison.comparing": {"RECOVERY": "judge.outages.recovery:WORDS"},
     "running.run": {
@@ -278,6 +279,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
+    "running.search.explore.candidates": {"Candidate": {"ends_by_restart": "ends_by_restart"}},
     "judge.read_back": {"ReadBack": {"qualify": "qualify"}},
     "judge.case": {"Case": {"late_replicas": "late_replicas"}},
     "judge.counterexamples.proof": {"Proof": {"contradict": "contradict"}},

@@ -157,13 +157,21 @@ class Series:
         for line in lines:
             self.say(line)
 
-    def run(self, label: str, values: Values, seed: int | None = None, *, may_not_start: bool = False) -> Trial:
+    def run(
+        self,
+        label: str,
+        values: Values,
+        seed: int | None = None,
+        *,
+        may_not_start: bool = False,
+        faults: Sequence[FaultSpec] = (),
+    ) -> Trial:
         """Run a variant, and keep it in its directory. Errors: OutOfTime, HarnessError, PlanError.
 
-        `may_not_start`: the series goes on if this variant cannot be started.
+        `may_not_start`: the series goes on if this variant cannot be started. `faults`: its own, for the budget.
         """
         values = values | {"seed": self.base.plan.seed if seed is None else seed}
-        load_s = float(values["load"]["run_time"].removesuffix("s"))
+        load_s = float(values["load"].get("run_time", "0s").removesuffix("s")) or self.base.least_load_s(faults)
         trial = self._new_trial(label, values["seed"], load_s)
         (trial.directory / PLAN_TOML).write_text(format_without_secrets(values, self.base.file), "utf-8")
         request = {"plan": values, "options": {}, "shown_as": str(trial.directory / PLAN_TOML)}
@@ -171,7 +179,7 @@ class Series:
 
     def run_as_given(self, source: str, options: Mapping[str, Any], seed: int) -> Trial:
         """Run the plan as `swarmproof run` does. Errors: OutOfTime, HarnessError, PlanError."""
-        load_s = self.base.plan.load.run_time or 0.0
+        load_s = self.base.plan.load.run_time or 0.0  # or else the measured overhead includes the load
         trial = self._new_trial(f"seed {seed}", seed, load_s)
         return self._execute(trial, load_s, {"plan": source, "options": {**options, "seed": seed}})
 

@@ -7,7 +7,8 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.observations.rules import NOTED
-from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.records.run.run_info import RunInfo, read_run_info
+from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.result import headline_of
 from swarmproof.running.api.result import RunResult
 from swarmproof.running.search.violations import violations_of
@@ -70,6 +71,10 @@ class Trial:
         if (self.directory / REPORT_HTML).is_file():
             return f"{self.directory.name}/{REPORT_HTML}"
         return f"{self.directory.name}/" if self.directory.is_dir() else None
+
+    def read_info(self) -> RunInfo:
+        """Return its run.json; empty once the run has been removed."""
+        return read_run_info(RunDirectory(self.directory))
 
     def checks_with(self, verdict: str) -> list[str]:
         checks = self.result.checks if self.result is not None else {}

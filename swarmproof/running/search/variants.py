@@ -4,6 +4,7 @@ They reach the child process without a file, so no secret is stored.
 """
 
 import copy
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -13,8 +14,10 @@ from typing import Any
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.judge.checks.performance.limits import as_written, limit_table
-from swarmproof.judge.outages.deadline import recovery_deadline
+from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S, recovery_deadline
+from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S
 from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.rates import last_stage_end_s
 from swarmproof.records.run.run_info import EvidenceBounds, RunInfo
 from swarmproof.running.api.execution import OpenedPlan, for_host, open_plan, plan_file
 from swarmproof.running.api.options import as_json
@@ -74,25 +77,44 @@ class BasePlan:
 
     @property
     def ramp_up_s(self) -> float:
+        """When all users have started, and the warm-up is over."""
         load = self.plan.load
-        return max(0.0, load.users / load.spawn_rate - 1) if load.spawn_rate else 0.0
+        return max(load.warm_up or 0.0, load.users / load.spawn_rate - 1 if load.spawn_rate else 0.0)
 
     @property
     def recovery_within_s(self) -> float:
         return recovery_deadline(RunInfo(evidence=EvidenceBounds.from_json(self.plan.evidence))).within_s
 
-    def variant(self, title: str, faults: Sequence[FaultSpec], run_time_s: int, **load: Any) -> Values:
+    def least_load_s(self, faults: Sequence[FaultSpec]) -> float:
+        """For a budget: the least length of a load that ends by itself after these faults."""
+        return max(fault.end_s for fault in faults) + self.recovery_within_s + MIN_CLOSING_S if faults else 0.0
+
+    def variant(self, title: str, faults: Sequence[FaultSpec], run_time_s: int | None, **load: Any) -> Values:
         """The plan's values with other faults, another run time and changes to `[load]`, where None removes a key.
 
-        Without faults, thresholds that need one are left out.
+        Without faults, thresholds that need one are left out. Without a run time, the load ends by itself.
         """
         values = copy.deepcopy(self.values)
-        values["load"] |= {"run_time": f"{run_time_s}s", **load}
+        run_time_s = run_time_s or self.run_time_for(faults)
+        values["load"] |= {"run_time": run_time_s and f"{run_time_s}s", **load}
         kept = [(one.left, one.right) for one in self.plan.limits if faults or not one.needs_a_fault]
         thresholds = as_written(limit_table(kept))
         values |= {"title": title, "fault": list(map(self._table_of, faults)) or None, "thresholds": thresholds or None}
         without_none: Values = as_json(values, "plan")
         return without_none
+
+    @property
+    def can_end_by_itself(self) -> bool:
+        """Without a run time, a load shape or the last stage of a rate would end a variant, at any moment."""
+        has_last_stage = last_stage_end_s(self.plan.load.schedule(), has_other_end=True)
+        return not (has_last_stage or math.isinf(self.recovery_within_s) or self.resolved.shapes)
+
+    def run_time_for(self, faults: Sequence[FaultSpec]) -> int | None:
+        """Return None if a load with these faults ends by itself, and otherwise a generous run time."""
+        if self.can_end_by_itself:
+            return None
+        within_s = RECOVERY_BOUND_S if math.isinf(self.recovery_within_s) else self.recovery_within_s
+        return math.ceil(max(fault.end_s for fault in faults) + within_s + LATE_WATCH_S)
 
     def _table_of(self, spec: FaultSpec) -> Values:
         """A deploy of the plan keeps its options as they were written, with their tables and `{env.NAME}`."""

@@ -60,7 +60,7 @@ def shrink(name: str, out: Path) -> bool:
         return False
     found = swarmproof(out, "shrink", explored["runs"][-1]["directory"])
     print(f"| `{name}` | {found['before']} | {found['after']} | {found['headline']} | {found['elapsed_s']:.0f} s |")
-    return found["reliable"] and found["after"]["run_time_s"] <= 15
+    return found["reliable"] and found["after"]["run_time_s"] <= 30
 
 
 def healthy(name: str, out: Path) -> bool:

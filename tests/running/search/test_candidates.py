@@ -1,7 +1,6 @@
 """Which faults `explore` chooses for which plan, and for how long."""
 
 import itertools
-import json
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,7 +13,7 @@ from swarmproof.running.plan.schema import load_plan, parse_plan
 from swarmproof.running.search.explore import candidates
 from swarmproof.running.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
 from swarmproof.running.search.explore.recipes import ranked_recipes
-from swarmproof.running.search.explore.timing import Timing, recovered_only_after
+from swarmproof.running.search.explore.timing import FaultTiming
 from swarmproof.running.search.trial import Trial
 from swarmproof.running.search.variants import BasePlan
 from tests.support.components import require_namespaces
@@ -101,13 +100,13 @@ def ran(**figures):
 
 
 def holds_tried(failover_s):
-    timing, kill, holds = Timing(0, 0, 10), raft_faults()["kill leader"], []
+    timing, kill, holds = FaultTiming(0), raft_faults()["kill leader"], []
     while True:
-        (spec,), _ = timing.schedule(Experiment((kill,)))
+        (spec,) = timing.faults(Experiment((kill,)))
         holds.append(spec.heal_after_s)
         elected_s = failover_s if failover_s and failover_s < spec.heal_after_s else None
         if not timing.learn_failover(kill, spec.heal_after_s, ran(new_leader_s=elected_s)):
-            return holds, timing.schedule(Experiment((kill,)))[0][0].heal_after_s
+            return holds, timing.faults(Experiment((kill,)))[0].heal_after_s
 
 
 @pytest.mark.parametrize(
@@ -119,39 +118,23 @@ def test_a_fault_is_lengthened_until_it_causes_a_failover(failover_s, holds, lat
 
 
 def test_combinations_overlap_only_if_they_are_meant_to():
-    timing = Timing(2, 0, 10)
+    timing = FaultTiming(2)
     for experiment in combinations_of(list(raft_faults().values())):
-        (first, second), run_time_s = timing.schedule(experiment)
+        first, second = timing.faults(experiment)
         assert (second.at_s < first.at_s + first.heal_after_s) == (experiment.order is Order.DURING)
-        assert 2 < first.at_s < second.at_s + second.heal_after_s < run_time_s
-        assert timing.schedule(experiment, long=True)[1] >= run_time_s + 10
+        assert 2 < first.at_s < second.at_s
 
 
-def test_a_slow_start_lengthens_the_runs_that_restart_the_service(tmp_path):
-    timing, faults = Timing(0, 0, 10), raft_faults()
-    kill, pause = (Experiment((faults[label],)) for label in ("kill leader", "pause leader"))
-    usual_s = timing.schedule(pause)[1]
-    (tmp_path / "run.json").write_text(json.dumps({"targets": [{"name": kill.service, "start_s": 8}]}))
-    timing.learn_starts(SimpleNamespace(directory=tmp_path))
-    (spec,), run_time_s = timing.schedule(kill)
-    assert run_time_s - spec.at_s - spec.heal_after_s >= 8 + 3
-    assert timing.schedule(pause)[1] == usual_s
+@pytest.mark.parametrize(("rate", "ends_by_itself"), [(None, True), ("0..50 in 2s", True), ("50 for 2s", False)])
+def test_a_variant_has_a_run_time_only_if_something_else_would_end_it(rate, ends_by_itself):
+    specs = FaultTiming(0).faults(Experiment((raft_faults()["kill leader"],)))
+    values = BasePlan.open("raft-failover", Overrides(rate=rate)).variant("", specs, None)
+    assert ("run_time" not in values["load"]) == ends_by_itself
 
 
-def test_one_slow_recovery_lengthens_only_its_own_runs():
-    timing, (first, second, third, *_) = Timing(0, 0, 10), (Experiment((one,)) for one in raft_faults().values())
-    usual_s = timing.schedule(third)[1]
-    timing.note_slow_recovery(first)
-    assert (timing.schedule(first)[1], timing.schedule(third)[1]) == (usual_s + 10, usual_s)
-    timing.note_slow_recovery(second)
-    assert timing.schedule(third)[1] == usual_s + 10
-
-
-@pytest.mark.parametrize(
-    ("figures", "explains"), [({"recovery_s": 11}, True), ({"recovery_s": 0.5}, False), ({"not_recovered": 1}, False)]
-)
-def test_a_longer_run_explains_an_unknown_one_only_by_a_slow_recovery(figures, explains):
-    assert recovered_only_after(ran(elapsed_s=3, **figures), 12) == explains
+def test_a_power_cut_is_listed_if_the_service_has_no_data_folder():
+    found = found_in(parse_plan(f'[[target]]\nkind = "command"\ncommand = "db {{port}}"\n{LOAD}', "plan"))
+    assert ["{data}" in one.excluded for one in found if one.spec.kind == "power"] == [True]
 
 
 def test_further_rounds_prefer_the_revealing_faults_and_reach_all():

@@ -14,7 +14,8 @@ from tests.support.processes import wait_until
 
 @pytest.mark.further
 def test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does(tmp_path):
-    result = command(tmp_path, "explore", write_plan(tmp_path, "lazy"), "--fail-fast", "--markdown", "out.md")
+    plan = write_plan(tmp_path, "lazy", "[evidence]\nrecovery_within_s = 2\n")
+    result = command(tmp_path, "explore", plan, "--fail-fast", "--markdown", "out.md")
     baseline, kill = result["rows"]
     assert (result["exit_code"], code_of(baseline), baseline["fault"], baseline["lost_writes"]) == (1, 0, None, 0)
     assert (kill["service"], kill["fault"], kill["verdict"], kill["duplicated_writes"]) == (
@@ -126,19 +127,9 @@ def test_bad_input_gets_one_message_and_starts_nothing(tmp_path, words):
 
 
 @pytest.mark.extended
-def test_a_slow_recovery_gets_a_longer_run_which_decides(tmp_path):
+def test_a_slow_restart_is_decided_in_its_first_run(tmp_path):
     plan = write_plan(tmp_path, "safe")
     wrapper = json.dumps(["sh", "-c", 'test -e {data}/orders && sleep 6; exec "$@"', "sh"])[:-1]
-    (tmp_path / plan).write_text((tmp_path / plan).read_text().replace("command = [", f"command = {wrapper}, "))
-    result = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "3")
-    _, short, long = result["runs"]
-    assert (short["verdict"], code_of(long), result["rows"][-1]["number"]) == ("unknown", 0, long["number"])
-
-
-@pytest.mark.extended
-def test_a_service_that_starts_slowly_gets_time_to_restart_in_its_first_run(tmp_path):
-    plan = write_plan(tmp_path, "safe")
-    wrapper = json.dumps(["sh", "-c", 'sleep 6; exec "$@"', "sh"])[:-1]
     (tmp_path / plan).write_text((tmp_path / plan).read_text().replace("command = [", f"command = {wrapper}, "))
     _, kill = command(tmp_path, "explore", plan, "--kind", "kill", "--max-runs", "2")["runs"]
     assert code_of(kill) == 0

@@ -24,6 +24,7 @@ from tests.support.verdicts import code_of_run
 pytestmark = pytest.mark.further
 
 PAUSES = '[[fault]]\nkind = "pause"\ntarget = "shop"\nevery = "2s"\nat = "2s"\ncount = 2\nfor = "0.3s"\n'
+QUICK = "[evidence]\nrecovery_within_s = 2\n"
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +32,7 @@ def folder(tmp_path_factory):
     """With an invalid run in runs/latest."""
     folder = tmp_path_factory.mktemp("shrink")
     words = ("-u", "2", "-t", "10s", "--fault", "kill shop @7s restart 0.3s", "--csv", "own", "--stop-timeout", "1")
-    assert swarmproof("run", write_plan(folder, "lazy", PAUSES), *words, directory=folder).returncode == 1
+    assert swarmproof("run", write_plan(folder, "lazy", PAUSES + QUICK), *words, directory=folder).returncode == 1
     shutil.copytree(folder / "runs/latest", folder / "original")
     return folder
 
@@ -136,7 +137,7 @@ def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
     values = tomllib.loads((folder / "bug.toml").read_text())
     assert ([fault["kind"] for fault in values["fault"]], values["folder"]) == (["kill"], "app")
     assert (result["exit_code"], result["measured_runs"]) == (0, 10)
-    assert result["after"]["run_time_s"] <= 10
+    assert "run_time" not in values["load"]
     assert result["hits"] == sum(truly_lost(folder, run) > 0 for run in result["runs"][-10:])
     assert files_with_the_secret(folder) == []
     assert any(run_plan(folder / "bug.toml", out=folder / "again").ledgers["orders"].lost for _ in range(3))

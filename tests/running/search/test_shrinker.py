@@ -37,7 +37,8 @@ def test_only_what_the_bug_needs_remains():
 
     shrinker, _ = shrunk(fails)
     assert (whats(shrinker.best), shrinker.best.users, shrinker.is_reliable) == (["pause leader"], 4, True)
-    assert shrinker.best.run_time_s <= 7
+    assert shrinker.best.planned_s <= 4
+    assert shrinker.best.run_time_s is None
 
 
 def test_two_faults_that_are_needed_together_stay_in_order():
@@ -46,7 +47,7 @@ def test_two_faults_that_are_needed_together_stay_in_order():
 
     shrinker, _ = shrunk(fails)
     assert whats(shrinker.best) == [KINDS[0], KINDS[3]]
-    assert shrinker.best.run_time_s <= 15
+    assert shrinker.best.planned_s <= 12
 
 
 def test_a_bug_that_needs_no_fault_loses_them_all():
@@ -68,7 +69,7 @@ def test_a_bug_that_depends_on_luck_gets_its_fault_repeated():
     for seed in range(40):
         rng = random.Random(seed)
         results.append(shrunk(lambda case, rng=rng: rng.random() < chance(case), original, original.faults[0])[0])
-    assert sum(one.is_reliable and chance(one.best) > 0.8 and one.best.run_time_s <= 15 for one in results) >= 30
+    assert sum(one.is_reliable and chance(one.best) > 0.8 and one.best.planned_s <= 15 for one in results) >= 30
 
 
 def test_the_hit_rate_comes_from_runs_that_did_not_choose_the_case():
@@ -114,7 +115,7 @@ def test_every_reduction_keeps_its_faults_in_order_and_within_the_run(faults, us
     ):
         times = [fault.at_s for fault in smaller.faults]
         assert times == sorted(times)
-        assert all(0 <= at_s < smaller.run_time_s <= case.run_time_s for at_s in times)
+        assert all(0 <= at_s <= smaller.planned_s <= case.run_time_s for at_s in times)
 
 
 def test_losses_and_duplicates_are_different_violations_and_precede_linearizability():

@@ -30,7 +30,7 @@ class Stage(NamedTuple):
 def run_stages(series: Series, goal: Goal, label: str, stages: Sequence[Stage], users: int) -> Trial:
     """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
     base = series.base
-    load: dict[str, Any] = {"users": users, "spawn_rate": None, "stage": None, "rate": None}
+    load: dict[str, Any] = {"users": users, "spawn_rate": None, "warm_up": None, "stage": None, "rate": None}
     options = base.values["load"].get("options", {})
     options = {name: value for name, value in options.items() if key_of(name) != "rate_counts"}
     load |= {"rate_counts": TASKS if goal.unit == TASKS else None, "options": options or None}

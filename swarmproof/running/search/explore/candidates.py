@@ -16,7 +16,7 @@ from swarmproof.running.plan.networks import choose_network, why_isolation_may_b
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.search.explore.recipes import ranked_recipes
 from swarmproof.targets.fuse import disk
-from swarmproof.targets.stores.systems import DATA, HTTP, LEADER
+from swarmproof.targets.stores.systems import DATA, HTTP, LEADER, kinds_with
 from swarmproof.targets.tables import TargetTable
 
 _why_no_disks = functools.cache(disk.why_unavailable)
@@ -34,12 +34,6 @@ class Candidate:
     size: int = 1
     #: Why it is not tried.
     excluded: str = ""
-
-    @property
-    def ends_by_restart(self) -> bool:
-        """Whether it has no duration, because something else restarts its one victim, as Kubernetes does."""
-        is_single = not self.spec.kind.startswith("rolling")
-        return self.hold is Hold.NONE and is_single and CATALOGUE[self.spec.kind].heal_word == "restart"
 
     @property
     def replaces_leader(self) -> bool:
@@ -139,11 +133,15 @@ def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> Can
     name = table.name or table.kind
     try:
         spec = parse_fault(f"{text} @0s")
-        plan.services.aims.check(FaultTable.from_spec(spec))
+        lacks_folder = set(CATALOGUE[spec.kind].requires) - set(table.capabilities) == {DATA}
+        if not (lacks_folder and table.kind in kinds_with(DATA)):
+            plan.services.aims.check(FaultTable.from_spec(spec))
     except FaultMistake:
         return None
     if DATA in CATALOGUE[spec.kind].requires and getattr(table, "data", None) is not None:
         why = "it could damage the existing folder that `data` names"
+    elif lacks_folder and table.kind in kinds_with(DATA):
+        why = "swarmproof does not control its files; let each instance keep them in {data}"
     else:
         why = why_impossible(plan, [spec])
     label = text.replace(f" of {name}", "") + (", restarted at once" if recipe.hold is Hold.BRIEF else "")

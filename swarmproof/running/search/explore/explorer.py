@@ -12,7 +12,7 @@ from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
 from swarmproof.running.search.explore.experiments import Experiment, combinations_of, further_rounds
-from swarmproof.running.search.explore.timing import LEAD_S, Timing, recovered_only_after
+from swarmproof.running.search.explore.timing import LEAD_S, FaultTiming
 from swarmproof.running.search.series import Series
 from swarmproof.running.search.trial import Trial
 from swarmproof.running.search.variants import BasePlan
@@ -70,7 +70,7 @@ class Explorer:
     def __init__(self, series: Series, scope: Scope) -> None:
         self._series, self._base, self._scope = series, series.base, scope
         self._rng = random.Random(f"{self._base.plan.seed}/explore")
-        self._timing = Timing(self._base.ramp_up_s, 0, self._base.recovery_within_s)
+        self._timing = FaultTiming(self._base.ramp_up_s)
         self.baseline = Experiment(())
         self._plan_experiments(set())
 
@@ -122,10 +122,6 @@ class Explorer:
                 self.baseline.repeated.add(trial.number)
         result = self.baseline.trials[-1].result
         if result is not None and self.is_baseline_sound:
-            load = self._base.plan.load
-            cycle_s = 0.0 if load.schedule() or not result.total.rate else load.users / result.total.rate
-            self._timing = Timing(self._base.ramp_up_s, cycle_s, self._base.recovery_within_s)
-            self._timing.learn_starts(self.baseline.trials[-1])
             self._plan_experiments({name for name, used in result.services.items() if used.peak_processes > 1})
 
     def _try_other_timings(self) -> None:
@@ -147,31 +143,18 @@ class Explorer:
     def _attempt(
         self, experiment: Experiment, scale: float = 1.0, delay_s: float = 0.0
     ) -> tuple[Trial, list[FaultSpec]]:
-        specs, run_time_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s)
-        trial = self._run(experiment, specs, run_time_s)
-        if len(specs) == 1 and (specs[0].kind == "kill" or experiment.faults[0].ends_by_restart):
-            self._timing.learn_restart(experiment.faults[0], specs[0].heal_after_s or 0.0, trial)
-        specs, longer_s = self._timing.schedule(experiment, scale=scale, delay_s=delay_s, long=True)
-        if _ended_too_early(trial) and longer_s > run_time_s:
-            short, trial = trial, self._run(experiment, specs, longer_s, trial.seed)
-            if "liveness" not in short.checks_with("unknown"):
-                experiment.repeated.add(short.number)
-            elif recovered_only_after(trial, run_time_s):
-                experiment.repeated.add(short.number)
-                self._timing.note_slow_recovery(experiment)
-        return trial, specs
+        specs = self._timing.faults(experiment, scale=scale, delay_s=delay_s)
+        return self._run(experiment, specs), specs
 
-    def _run(
-        self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int, seed: int | None = None
-    ) -> Trial:
+    def _run(self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int | None = None) -> Trial:
         series, scope = self._series, self._scope
         has_found = scope.fail_fast and any(trial.exit_code == EXIT_INVALID for trial in series.trials)
         if has_found or len(series.trials) == scope.max_runs:
             raise _Done
         label = _label(experiment, specs)
-        seed = self._base.plan.seed + len(series.trials) if seed is None else seed
+        seed = self._base.plan.seed + len(series.trials)
         values = self._base.variant(f"{self._base.name}: {label}", specs, run_time_s)
-        trial = series.run(label, values, seed, may_not_start=bool(specs))
+        trial = series.run(label, values, seed, may_not_start=bool(specs), faults=specs)
         series.say_verdict(trial)
         experiment.trials.append(trial)
         return trial
@@ -185,18 +168,3 @@ class Explorer:
 def _label(experiment: Experiment, specs: Sequence[FaultSpec]) -> str:
     parts = [spec.what + (f" for {spec.heal_after_s:g} s" if spec.heal_after_s else "") for spec in specs]
     return f", {experiment.order.value} ".join(parts) or "no fault"
-
-
-def _ended_too_early(trial: Trial) -> bool:
-    """Whether it is unknown only because the load ended before a fault's turn or before recovery."""
-    unknown = set(trial.checks_with("unknown"))
-    if trial.result is None or trial.exit_code != EXIT_UNKNOWN or not unknown <= {"liveness", "faults", "services"}:
-        return False
-    if "services" in unknown and not trial.result.checks["services"].evidence["ended_before_deadline"]:
-        return False
-    if "faults" not in unknown:
-        return True
-    evidence = trial.result.checks["faults"].evidence
-    return any(
-        not one["chosen"] or one["kind"].startswith("rolling") or one.get("ended_early") for one in evidence["faults"]
-    )

@@ -11,7 +11,6 @@ from pydantic import TypeAdapter
 from swarmproof.core.redaction import redact_data
 from swarmproof.faults.scheduling.engine import FIRST_LIVE_ID
 from swarmproof.faults.scheduling.schedule import FaultSpec, build_schedule, parse_fault
-from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import Origin, RunInfo, StoredPlan
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.formats import SUMMARY_FORMAT
@@ -42,8 +41,8 @@ class Finding:
     faults: tuple[FaultSpec, ...]
     run_time_s: float
     suspect: int | None
-    #: The longest time from the planned end of a fault until requests worked again, or else until it was healed.
-    recovery_s: float
+    #: Not used any more; a released field.
+    recovery_s: float = 0.0
 
 
 def read_finding(path: Path, plan_file: Path | None) -> Finding:
@@ -65,20 +64,11 @@ def read_finding(path: Path, plan_file: Path | None) -> Finding:
         example = check.counterexample or {}
         nearest = (example.get("fault") or {}).get("id")
         suspect = list(faults).index(nearest) if nearest in faults else None
-        recovery_s = max((_recovery_s(one, faults[one.id]) for one in contents.faults if one.id in faults), default=0)
-        return Finding(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect, recovery_s)
+        return Finding(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect)
     except PlanError:
         raise
     except (*BROKEN, StopIteration) as error:
         raise RunDirectoryError(f"the {RUN_JSON} or {VERDICT_JSON} of {path} is damaged") from error
-
-
-def _recovery_s(record: FaultRecord, spec: FaultSpec) -> float:
-    if spec.heal_after_s is None:
-        return 0.0
-    healed_s = (record.healed_ns - record.effect_ns) / 1e9 if record.healed_ns and record.effect_ns else 0.0
-    recovery_s = record.figures.get("recovery_s")
-    return max(0.0, (healed_s if recovery_s is None or record.not_recovered else recovery_s) - spec.heal_after_s)
 
 
 def _worst_run_in(path: Path) -> Path:

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.redaction import redact, redact_data
+from swarmproof.judge.outages.ending import MIN_CLOSING_S
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.text.terminal import printable
 from swarmproof.running.plan.errors import PlanError
@@ -19,13 +20,12 @@ from swarmproof.running.plan.redacted import format_without_secrets
 from swarmproof.running.search.harness_errors import HarnessError
 from swarmproof.running.search.intervals import confidence_interval, share_text
 from swarmproof.running.search.series import Series, Settings
-from swarmproof.running.search.shrink.cases import TAIL_S, Case, Reductions
+from swarmproof.running.search.shrink.cases import Case, Reductions
 from swarmproof.running.search.shrink.finding import Finding, read_finding
 from swarmproof.running.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
 from swarmproof.running.search.summary import NOT_CHECKED, Row, Summary, reasons_of, shown_path
 from swarmproof.running.search.trial import Trial
 from swarmproof.running.search.variants import Values
-from swarmproof.running.search.violations import LIVENESS
 from swarmproof.targets.runtime.errors import TargetError
 
 SHORT_PLAN: Final = "shrunk.toml"
@@ -56,11 +56,11 @@ class _Shrinking:
         self._trials: dict[Case, list[Trial]] = defaultdict(list)
         base = finding.base
         load = base.plan.load
-        self._original = Case(finding.faults, load.users, math.ceil(min(finding.run_time_s, load.run_time or math.inf)))
-        # Failure to recover shows only after the deadline, which counts from the end of a restart.
-        tail_s = TAIL_S + finding.recovery_s + (base.recovery_within_s if finding.kind == LIVENESS else 0)
+        run_time_s = math.ceil(min(finding.run_time_s, load.run_time or math.inf))
+        has_length = load.run_time or not finding.faults or not base.can_end_by_itself
+        self._original = Case(finding.faults, load.users, run_time_s if has_length else None)
         suspect = None if finding.suspect is None else finding.faults[finding.suspect]
-        reductions = Reductions(tail_s, load.spawn_rate)
+        reductions = Reductions(base.recovery_within_s + MIN_CLOSING_S, load.spawn_rate)
         self._shrinker = Shrinker(self._original, suspect, reductions, self._fails, self._affordable)
         series.remaining_s = self._remaining_s
 
@@ -71,7 +71,8 @@ class _Shrinking:
     def _fails(self, case: Case) -> bool:
         series = self._series
         try:
-            trial = series.run(str(case), self._values(case), series.base.plan.seed + len(series.trials))
+            seed = series.base.plan.seed + len(series.trials)
+            trial = series.run(str(case), self._values(case), seed, faults=case.faults)
         except HarnessError as error:
             if error.trial.result is None and len(series.trials) == 1:  # the plan does not start any more
                 raise TargetError(error.trial.error) from None
@@ -85,17 +86,31 @@ class _Shrinking:
         return self._finding.kind in trial.violations
 
     def _affordable(self, case: Case) -> float:
-        return self._series.left_s / self._series.cost_s(case.run_time_s)
+        return self._series.left_s / self._series.cost_s(self._least_s(case))
+
+    def _least_s(self, case: Case) -> float:
+        base = self._finding.base
+        return case.run_time_s or base.run_time_for(case.faults) or base.least_load_s(case.faults)
+
+    def _load_s(self, case: Case) -> int:
+        """For how long its load runs; as measured, if it ends by itself."""
+        loads = [] if case.run_time_s else [trial.read_info().load for trial in self._trials.get(case, ())]
+        lengths_s = [(load.end_ns - load.start_ns) / 1e9 for load in loads if load.start_ns and load.end_ns]
+        return round(statistics.median(lengths_s or [self._least_s(case)]))
+
+    def _case_json(self, case: Case) -> dict[str, Any]:
+        faults = [fault.describe() for fault in case.faults]
+        return {"faults": faults, "users": case.users, "run_time_s": self._load_s(case)}
 
     def _remaining_s(self) -> float:
         shrinker = self._shrinker
         case, tally = next(reversed(shrinker.measured.items()), (shrinker.adopted[-1], Tally()))
         searching = 0 if shrinker.measured else max(0, _SEARCH_RUNS - len(self._series.trials))
-        return (searching + max(1, MEASURED_RUNS - tally.runs)) * self._series.cost_s(case.run_time_s)
+        return (searching + max(1, MEASURED_RUNS - tally.runs)) * self._series.cost_s(self._least_s(case))
 
     def _values(self, case: Case) -> Values:
         base = self._finding.base
-        values = base.variant(f"{base.name}, shrunk", case.faults, case.run_time_s, users=case.users)
+        values = base.variant(f"{base.name}, shrunk", case.faults, case.run_time_s, users=case.users, warm_up=None)
         values.pop("thresholds", None)  # they decide no violation, and one with `abort` would end a run early
         return values
 
@@ -109,7 +124,7 @@ class _Shrinking:
         )
         tally = shrinker.measured.get(best, Tally())
         is_refuted = not failed and is_complete and not shrinker.lacked_time
-        rate = f"{tally.hits} of {tally.runs} runs, {best.run_time_s} s each"
+        rate = f"{tally.hits} of {tally.runs} runs, {self._load_s(best)} s each"
         files, problems = ([], []) if is_refuted else self._write_plans(best, rate if tally.runs else _NOT_MEASURED)
         if is_refuted:
             headline, lead = "NOT REPRODUCED", f"no shorter plan gave this violation ({kind})"
@@ -149,8 +164,8 @@ class _Shrinking:
                 "hits": tally.hits,
                 "measured_runs": tally.runs,
                 "hit_rate_interval": confidence_interval(tally.hits, tally.runs),
-                "before": _case_json(self._original),
-                "after": None if is_refuted else _case_json(best),
+                "before": self._case_json(self._original),
+                "after": None if is_refuted else self._case_json(best),
             },
         )
 
@@ -194,7 +209,3 @@ class _Shrinking:
             except OSError as error:
                 problems.append(f"cannot write {file}: {error.strerror or error}")
         return files, problems
-
-
-def _case_json(case: Case) -> dict[str, Any]:
-    return {"faults": [fault.describe() for fault in case.faults], "users": case.users, "run_time_s": case.run_time_s}

@@ -18,7 +18,7 @@ from swarmproof.running.search.shrink.cases import Case, Reductions
 IN_A_ROW: Final = 2
 MEASURED_RUNS: Final = 10
 WANTED_HITS: Final = 8
-#: Faults are repeated as often as fits into a run of this length, and at least twice.
+#: Faults are repeated as often as fits into this time, and at least twice.
 SHORT_RUN_S: Final = 15
 MAX_REPETITIONS: Final = 4
 
@@ -115,7 +115,7 @@ class Shrinker:
         faults = [one for one in robust.faults if one == self._suspect] or robust.faults
         for start in (reductions.packed(robust, faults), robust):
             repeated = [case for times in range(2, MAX_REPETITIONS + 1) if (case := reductions.repeated(start, times))]
-            yield from [case for case in repeated if case.run_time_s <= SHORT_RUN_S][-1:] or repeated[:1]
+            yield from [case for case in repeated if case.planned_s <= SHORT_RUN_S][-1:] or repeated[:1]
         yield from reversed(self.adopted)
 
     def _measure(self, case: Case, allowed_misses: int) -> None:
