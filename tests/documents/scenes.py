@@ -387,7 +387,7 @@ SCENES["locustfiles"] = Scene(
     (
         Step("", "cp tests/documents/shop.py ."),
         Step('swarmproof new plan locustfile.py --command "python3 shop.py 8080"'),
-        Step("", """sed -i 's/"10s"/"2s"/; s/"30s"/"5s"/; s/500ms/5s/; s/"2s"$/"200ms"/' plan.toml"""),
+        Step("", """sed -i 's/^warm_up.*/run_time = "5s"/; /^spawn_rate/d; s/"2s"$/"200ms"/' plan.toml"""),
         Step("", """sed -i 's/^at = .*/at = "2s"/' plan.toml"""),
         Step("swarmproof run plan.toml", says=("GET /item", "1 of 1 faults took effect", "verdict VALID")),
         Step("", """python -c 'print("up", flush=True); import shop' 8080""", stays="up"),

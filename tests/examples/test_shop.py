@@ -22,7 +22,7 @@ def test_containers_get_the_same_load_fault_and_thresholds(plan: str) -> None:
     def scenario(folder: Path) -> dict:
         tables = tomllib.loads((folder / f"{plan}.toml").read_text())
         del tables["target"], tables["load"]["host"], tables["fault"][0]["target"]
-        del tables["load"]["run_time"]  # containers take longer to pause and restart
+        tables["load"].pop("run_time", None)  # containers take longer to restart
         tables["load"]["locustfile"] = (folder / tables["load"]["locustfile"]).resolve()
         return tables
 

@@ -78,7 +78,7 @@ def plan(
         Path, typer.Option("--output", "-o", metavar="FILE", help="The plan file; it is never overwritten.")
     ] = Path("plan.toml"),
 ) -> None:
-    """Generate a plan for a locustfile that starts the server, kills it once, and checks two thresholds.
+    """Generate a plan for a locustfile that starts the server, kills it once, and checks its recovery.
 
     Without --command, a compose file in this folder or beside the locustfile provides the services.
     Without that and --host, Kubernetes manifests in this folder or up to two levels below it do.

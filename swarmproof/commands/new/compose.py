@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from swarmproof.commands.new import plan
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.commands.new.run_time import run_time_line
+from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.protocols.host_forms import without_tls
 from swarmproof.running.plan.for_locustfile import toml_text
 from swarmproof.systems.compose.cli import USUAL_NAMES, Model, read_model
@@ -41,7 +41,7 @@ kind = "compose"
 locustfile = {locustfile}
 host = {host}  # a service, and its port inside the container
 users = 20
-{run_time}
+{timing}
 
 [[fault]]
 kind = "kill"
@@ -124,7 +124,7 @@ def draft(file: Path, locustfile: Path | None, host: str | None, output: Path) -
         keys=keys,
         locustfile=toml_text(plan.seen_from(folder, locustfile or usual[0])),
         host=toml_text(url),
-        run_time=run_time_line(locustfile or usual[0]),
+        timing=timing_lines(locustfile or usual[0]),
         service=service,
         partition=_PARTITION.format(service=service, dependency=toml_text(peers[0])) if peers else "",
         limits=plan.LIMITS[True],

@@ -9,6 +9,7 @@ from typing import Final
 
 from swarmproof.commands.new import compose, plan
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.running.plan.for_locustfile import toml_text
 
 _WORKLOAD: Final = re.compile(rb"""\bkind"?: *["']?(Deployment|StatefulSet)\b""")
@@ -25,7 +26,7 @@ manifests = [{manifests}]
 locustfile = {locustfile}
 host = {host}  # a Service and its port
 users = 20
-run_time = "90s"  # a pod may take its grace period of 30 s to end
+{timing}
 
 [[fault]]
 kind = "delete"
@@ -91,6 +92,7 @@ def texts_for(source: Path, locustfile: Path | None, output: Path) -> dict[Path,
         locustfile=toml_text(plan.seen_from(folder, script)),
         host=toml_text(plan.url_for_classes(url, script)),
         target=toml_text(workload.member_names[0]),
+        timing=timing_lines(script),
         limits=plan.LIMITS[True],
     )
     return {output: text} | ({} if script.exists() else {script: compose.LOCUSTFILE})

@@ -1,4 +1,4 @@
-"""A first plan for a locustfile: its server started and killed once, twenty users, two thresholds."""
+"""A first plan for a locustfile: its server started and killed once under twenty users."""
 
 import ast
 import re
@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.commands.new.class_schemes import schemes_in
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.commands.new.run_time import run_time_line
+from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
@@ -59,7 +59,7 @@ title = {title}
 locustfile = {locustfile}
 {host}
 users = 20
-{run_time}
+{timing}
 
 {fault}
 [thresholds]
@@ -67,8 +67,8 @@ users = 20
 """
 _NO_HOST: Final = "# No host: each class gets the server's address and port, in the form that it needs."
 LIMITS: Final = {
-    True: '"p99 before faults" = "< 500ms"\n"fail_ratio after faults" = "< 1%"',
-    False: 'p99 = "< 500ms"\nfail_ratio = "< 1%"',
+    True: '# "p99 before faults" = "< 500ms"  # choose your own limits\n# "fail_ratio after faults" = "< 1%"',
+    False: '# p99 = "< 500ms"  # choose your own limits\n# fail_ratio = "< 1%"',
 }
 
 
@@ -118,7 +118,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         target=target if command else _commented(target),
         locustfile=toml_text(seen_from(folder, locustfile)),
         host=f"host = {toml_text(server.host)}" if server.host else _NO_HOST,
-        run_time=run_time_line(locustfile),
+        timing=timing_lines(locustfile, has_fault=bool(command)),
         fault=_FAULT if command else _commented(_FAULT),
         limits=LIMITS[bool(command)],
     )

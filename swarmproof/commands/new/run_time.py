@@ -1,4 +1,4 @@
-"""The run time of a generated plan. A locustfile with a load shape gets none, because it would cut the shape short."""
+"""The ramp, warm-up and length of a generated plan. A load shape has its own ramp and length."""
 
 import ast
 from pathlib import Path
@@ -7,13 +7,16 @@ from typing import Final
 _BASES: Final = frozenset({"LoadTestShape", "RateShape"})
 #: How far imports of neighbouring modules are followed. They may form a cycle.
 _MAX_IMPORT_DEPTH: Final = 3
+_WARM_UP: Final = 'warm_up = "5s"  # left out of the figures and thresholds'
+ENDS_BY_ITSELF: Final = "# The load ends by itself when the recovery from the last fault is decided."
 
 
-def run_time_line(locustfile: Path) -> str:
-    """Return the line for `[load]`. The file is read, not run."""
+def timing_lines(locustfile: Path, *, has_fault: bool = True) -> str:
+    """Return the lines for `[load]`. The file is read, not run."""
     if any(_shapes_in(locustfile, locustfile.parent, _MAX_IMPORT_DEPTH).values()):
-        return '# The load shape ends the run. If it never ends, set run_time = "30s".'
-    return 'run_time = "30s"'
+        return f'{_WARM_UP}\n# The load shape ends the run. If it never ends, set run_time = "30s".'
+    length = ENDS_BY_ITSELF if has_fault else 'run_time = "30s"  # remove it when you add a fault'
+    return f"spawn_rate = 5  # users per second\n{_WARM_UP}\n{length}"
 
 
 def _shapes_in(file: Path, root: Path, depth: int) -> dict[str, bool]:

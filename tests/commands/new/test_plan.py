@@ -32,7 +32,8 @@ def test_it_starts_kills_and_judges_the_server(script: Path, tmp_path: Path) -> 
     assert target.kind == "command"
     assert (target.command, target.ready) == (command, "tcp:8123")
     assert (fault.kind, fault.target, plan.load.host) == ("kill", "server", "http://localhost:8123/api")
-    assert (plan.load.locustfile, len(plan.thresholds)) == ("load/pages.py", 2)
+    assert (plan.load.locustfile, plan.thresholds, plan.load.run_time) == ("load/pages.py", {}, None)
+    assert plan.load.users / plan.load.spawn_rate < plan.load.warm_up < fault.at
     before = (tmp_path / "plan.toml").read_bytes()
     again = swarmproof("new", "plan", "load/pages.py", directory=tmp_path)
     assert (again.returncode, (tmp_path / "plan.toml").read_bytes()) == (3, before)
@@ -187,4 +188,4 @@ def test_the_keys_shown_as_comments_are_valid(script: Path) -> None:
 def test_a_file_with_a_load_shape_gets_no_run_time(script: Path, code: str, has_shape: bool) -> None:
     script.with_name("shapes.py").write_text("class Base(LoadTestShape): abstract = True\nclass Peak(Base): pass\n")
     script.write_text(f"{SCRIPT}{code}\n")
-    assert ("run_time" not in tomllib.loads(plan_text(script, "./serve", None, script.parent))["load"]) == has_shape
+    assert ("run_time" not in tomllib.loads(plan_text(script, None, None, script.parent))["load"]) == has_shape

@@ -212,7 +212,8 @@ def _show_pace(measured: Measured, pace: Pace, say: Say) -> None:
     if measured.overlap_failure:
         say(f"warning: a request failed when {WRITERS} clients wrote at once: {measured.overlap_failure}")
     start = f", and the start {measured.start_s:.1f} s" if measured.start_s else ""
-    load = f"{plural(pace.users, 'user')} for {pace.run_time_s} s"
+    length = f"for {pace.run_time_s} s" if pace.run_time_s else f"and a kill after {pace.fault_at_s} s"
+    load = f"{plural(pace.users, 'user')} {length}"
     say(f"a request took {measured.request_s * 1000:.0f} ms{start}; the plan has {load}")
 
 

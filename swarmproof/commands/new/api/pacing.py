@@ -1,10 +1,8 @@
-"""Fits the load and the fault of the plan to the application: its speed, its start, and whether writes may overlap."""
+"""Fits the load and the fault of the plan to the application: its speed, and whether writes may overlap."""
 
 import math
 from dataclasses import dataclass
 from typing import Final
-
-from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 
 RESTART_AFTER_S: Final = 2
 #: So many writers are tried at once. The users wait long enough to keep fewer requests than that in flight on average.
@@ -16,9 +14,9 @@ _WAIT_OF_ONE: Final = (0.2, 0.05)
 #: A create, two reads, an update and half a deletion. Every kind of request occurs in two turns of each resource.
 _REQUESTS_PER_TURN: Final = 4.5
 _TURNS_PER_CYCLE: Final = 2
-#: A run repeats the proofs beside the load, and an application starts and answers more slowly under load.
+#: A run repeats the proofs beside the load, and an application answers more slowly under load.
 _SLOWDOWN: Final = 1.5
-#: Before the fault, and after the recovery deadline.
+#: Before the fault.
 _CYCLES: Final = 2
 _MIN_PHASE_S: Final = 15
 _STEP_S: Final = 5
@@ -37,23 +35,22 @@ class Measured:
 
 @dataclass(frozen=True)
 class Pace:
-    """`wait_s` is the mean. `fault_at_s` applies if the plan starts the application."""
+    """`wait_s` is the mean. A plan that starts the application has a fault, and no run time."""
 
     users: int
     wait_s: float
     fault_at_s: int
-    run_time_s: int
+    run_time_s: int | None
 
 
 def pace_for(measured: Measured, *, has_fault: bool) -> Pace:
-    """The fault follows the proofs. The load lasts until every request has recurred after the recovery deadline."""
+    """The fault follows the proofs."""
     users, (multiple, least_s) = (1, _WAIT_OF_ONE) if measured.overlap_failure else (_USERS, _WAIT_OF_MANY)
     turn_s = _REQUESTS_PER_TURN * measured.request_s
     wait_s = round(max(least_s, multiple * turn_s), 2)
     cycles_s = _CYCLES * _TURNS_PER_CYCLE * measured.resources * (_SLOWDOWN * turn_s + wait_s) / users
     before_s = _phase(_SLOWDOWN * measured.proof_requests * measured.request_s + cycles_s)
-    recovery_s = RESTART_AFTER_S + _SLOWDOWN * measured.start_s + RECOVERY_BOUND_S
-    return Pace(users, wait_s, before_s, before_s + _phase(recovery_s + cycles_s if has_fault else 0))
+    return Pace(users, wait_s, before_s, None if has_fault else before_s + _MIN_PHASE_S)
 
 
 def _phase(needed_s: float) -> int:

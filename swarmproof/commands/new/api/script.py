@@ -17,8 +17,9 @@ from swarmproof.commands.new.api.discovery import Found
 from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Pace
 from swarmproof.commands.new.api.refusals import words
 from swarmproof.commands.new.api.session import Login
-from swarmproof.commands.new.plan import LIMITS, USUAL_LOCUSTFILE
+from swarmproof.commands.new.plan import USUAL_LOCUSTFILE
 from swarmproof.commands.new.protocol import MAX_NAME_CHARS, load_template
+from swarmproof.commands.new.run_time import ENDS_BY_ITSELF
 from swarmproof.running.plan.for_locustfile import toml_text
 from swarmproof.workloads.resources.proof import DELETE
 
@@ -37,12 +38,17 @@ title = {title}
 {target}[load]
 locustfile = "{locustfile}"
 {host}users = {users}
-run_time = "{run_time_s}s"{why_so_long}
+{length}
 options = {{ stop_timeout = 10 }}  # a create that is cut off would leave its object behind
 
 {fault}[thresholds]
 {limits}
 """
+#: Each request of the load has been proved to work, so failures are findings. Only the user knows what is too slow.
+_LIMITS: Final = {
+    True: '# "p99 before faults" = "< 2s"\n"fail_ratio after faults" = "< 1%"',
+    False: '# p99 = "< 2s"\nfail_ratio = "< 1%"',
+}
 _FAULT: Final = """\
 [[fault]]
 kind = "kill"
@@ -66,12 +72,9 @@ def plan_text(origin: str, target: Mapping[str, Any] | None, pace: Pace) -> str:
         locustfile=USUAL_LOCUSTFILE,
         host="" if target else f"host = {toml_text(origin)}\n",
         users=pace.users if pace.users > 1 else "1  # the application refused writes that overlapped",
-        run_time_s=pace.run_time_s,
-        why_so_long="  # until every request has recurred after the restart and the recovery deadline"
-        if target
-        else "",
+        length=f'run_time = "{pace.run_time_s}s"' if pace.run_time_s else ENDS_BY_ITSELF,
         fault=_FAULT.format(at_s=pace.fault_at_s, restart_after_s=RESTART_AFTER_S) if target else "",
-        limits=LIMITS[bool(target)].replace("500ms", "2s"),
+        limits=_LIMITS[bool(target)],
     )
 
 

@@ -6,8 +6,7 @@ import tomllib
 
 import pytest
 
-from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Measured, pace_for
-from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
+from swarmproof.commands.new.api.pacing import Measured, pace_for
 from tests.commands.new.api.application import Handler, description
 from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 
@@ -33,13 +32,11 @@ def test_an_application_that_refuses_overlapping_writes_gets_one_user(app, tmp_p
     assert (plan["load"]["users"], "tolerate" in plan, app.objects) == (users, False, {})
 
 
-@pytest.mark.parametrize("start_s", [0.1, 40.0])
 @pytest.mark.parametrize("request_s", [0.002, 0.3])
 @pytest.mark.parametrize("failure", ["", "503"])
-def test_every_request_recurs_after_the_recovery_deadline(start_s, request_s, failure) -> None:
-    pace = pace_for(Measured(14, request_s, 200, start_s, failure), has_fault=True)
-    left_s = pace.run_time_s - (pace.fault_at_s + RESTART_AFTER_S + start_s + RECOVERY_BOUND_S)
-    assert left_s * pace.users / (5 * request_s + pace.wait_s) >= 2 * 14
+def test_the_fault_follows_the_proofs_and_needs_no_run_time(request_s, failure) -> None:
+    pace = pace_for(Measured(14, request_s, 200, 1.0, failure), has_fault=True)
+    assert pace.run_time_s is None
     assert pace.fault_at_s > 200 * request_s
 
 
