@@ -15,6 +15,7 @@ from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.phases import DECIDED
 
 NAME: Final = "observations"
 
@@ -65,6 +66,9 @@ def failed_requests(case: Case) -> Iterator[Observation]:
     total = sum(latency.outcomes()[:3])
     failed = sum(latency.outcomes(name)[1] for name in names)
     outside = _outside_faults(latency, names, accounting)
+    is_healed = all(impact.healed_s < case.latency.span().end_s for impact in case.impacts)
+    if outside <= 0 and is_healed and case.info.ending.cause == DECIDED:
+        return  # their share only reflects that the load ended as soon as it could
     if failed > total * _MOST and outside <= 0:
         text = f"{grouped(failed)} of {grouped(total)} requests failed (all during faults, but over half of the load)"
         yield Observation(FAILED_REQUESTS, "", text, next_step="run longer, or add --tolerate failures")

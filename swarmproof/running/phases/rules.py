@@ -112,8 +112,9 @@ def _for_faults(state: LoadState) -> Iterator[_Wait]:
     faults = state.faults
     for record, spec in faults.acting:
         planned_s = record.requested_ns / NS_PER_S + spec.duration_s
-        text = f"the end of {record.kind} {record.chosen or record.target}" if state.now_s > planned_s else ""
-        yield _Wait(text, planned_s + OVER_WITHIN_S)
+        victim = record.chosen or record.target
+        text = f"{victim} to come back" if record.is_deadly and record.took_effect else f"{record.kind} {victim} to end"
+        yield _Wait(text if state.now_s > planned_s else "", planned_s + OVER_WITHIN_S)
     free_s = max((fault.healed_ns or 0 for fault in faults.healed), default=0) / NS_PER_S
     for fault in (*faults.pending[:1], *faults.pending[1:][-1:]):  # the next to show, and the last for the limit
         due_s = state.start_s + fault.due_s
