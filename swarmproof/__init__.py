@@ -1,9 +1,8 @@
 """Load testing with fault injection and correctness checks, built on Locust.
 
 Running plans
-    run_plan       runs a plan and returns a RunResult, with AnswerResult, RequestStats, Percentiles, MetricStats
-    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles, MetricStats
-                   and Outage
+    run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles, MetricStats,
+                   AnswerResult and Outage
     PlanError, OverrideError, RunError, RunTimeout  its errors
 
 RPC servers

@@ -27,9 +27,10 @@ def write_exports(run: RunDirectory) -> None:
     write_hlog(store, run.file(LATENCY_HLOG), read_run_info(run).load.start_time or 0.0)
 
 
-def missing_exports_warning(run: RunDirectory) -> str:
+def missing_exports_warning(run: RunDirectory, error: str = "") -> str:
     """Return a warning that names the missing exports, or "" if there are none or nothing was recorded."""
     missing = [name for name in (REQUESTS_CSV, REQUESTS_JSON, LATENCY_HLOG) if not run.file(name).is_file()]
     if not missing or not any(run.latency_dir.glob("*.msgpack")):
-        return ""
-    return f"not written: {', '.join(missing)}; run `swarmproof report --exports {shlex.quote(str(run.path))}`"
+        return error and f"cannot write the exports: {error}"
+    what = ", ".join(missing) + (error and f" ({error})")
+    return f"not written: {what}; run `swarmproof report --exports {shlex.quote(str(run.path))}`"

@@ -79,8 +79,8 @@ class Contents:
     #: By the name of each damaged record file, what is wrong with it.
     damage: dict[str, str] = field(default_factory=dict)
     is_unfinished: bool = field(default=False, init=False)
-    #: Those of `notes` that the verdict's findings do not repeat.
-    unjudged_notes: list[str] = field(default_factory=list, init=False)
+    #: Those of `notes` that deserve a line beside the answers: they are unusual, and no finding repeats them.
+    warnings: list[str] = field(default_factory=list, init=False)
     #: Kept by `topics.clients`, because it takes passes over all latencies and every output asks for it.
     response_times: str | None = field(default=None, init=False)
 
@@ -188,9 +188,11 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
     contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
     _end_exited_instances(contents)
     contents.latency = _read(contents, "latencies", lambda: LatencyStore.load(run), LatencyStore())
+    earlier, failed = len(contents.notes), contents.latency.outcomes()[FAILED]
     _leave_out_warm_up(contents)
     if not contents.latency.operations():
         contents.notes.append("no response times were recorded, so there are no percentiles")
+    routine = contents.notes[earlier:] if failed == contents.latency.outcomes()[FAILED] else []
     contents.notes += contents.latency.metrics.notes()
     nothing: tuple[Counter[tuple[str, str]], list[Violation]] = (Counter(), [])
     counts, contents.examples = _read(contents, "violations", lambda: read_violations(run), nothing)
@@ -202,7 +204,7 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
     if contents.verdict and verdict is None:
         _renew_verdict(contents, run, info)
-    contents.unjudged_notes = list(contents.notes)
+    contents.warnings = [note for note in contents.notes if note not in routine]
     contents.notes += [text for name, text in contents.damage.items() if name != RUN_JSON]  # that has its note
     contents.notes += [f"harness error: {text}" for text in contents.info.harness_problems]
     if damaged := contents.info.damaged:

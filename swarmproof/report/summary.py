@@ -17,6 +17,7 @@ from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
+from swarmproof.judge.observations.rules import LATE_RECOVERY
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.report.contents import Contents
@@ -108,7 +109,8 @@ class _Writer:
 
     def _qualified(self, question: Question, text: str) -> str:
         """Good figures are no answer if the test was not sound."""
-        return f"unknown, although {text}" if self._answers[question].value is Value.UNKNOWN else text
+        is_unproven = self._answers[question].value is Value.UNKNOWN
+        return f"unknown, because the test was not sound ({text})" if is_unproven else text
 
     def _why_valid(self) -> str:
         names = [repr(check.facts.invariant) for check in self._stored.checks if check.facts.invariant is not None]
@@ -156,13 +158,15 @@ class _Writer:
         if answer.value is Value.NOT_ASKED:
             return f"not checked: {answer.sentence}"
         if answer.value is Value.UNKNOWN:
-            return f"unknown, although {f'{kept} are missing' if kept else 'nothing wrong was found'}"
+            return self._qualified(DATA, kept or "nothing wrong was found")
         has_invariants = any(check.facts.invariant is not None for check in self._stored.checks)
         return kept or ("not counted: only invariants looked at the data" if has_invariants else answer.sentence)
 
     def _recovery(self) -> str:
         answer, measured = self._answers[RECOVERY], recovery_text(self._contents)
         if problem := self._problem(RECOVERY):
+            if problem.kind == LATE_RECOVERY and problem.sentence in self._stated and measured:
+                return f"too late: {measured}"
             return self._because("failed" if answer.value is Value.NO else "unknown", problem)
         if answer.value is Value.NOT_ASKED:
             return f"not tested: {answer.sentence}"

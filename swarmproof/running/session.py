@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from swarmproof.core.details import wants_details
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
@@ -28,6 +29,7 @@ from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, RunDirect
 from swarmproof.records.step_progress import publishing
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer
+from swarmproof.report.text.progress_bar import progress_bar
 from swarmproof.running.launcher.locust_process import LocustFleet
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.live import LiveProgress
@@ -260,15 +262,20 @@ class Session:
         """Write the test's exports, unless that is done or no load began. An error does not change the verdict."""
         if self._is_exported or not self._run.file(PROGRESS_JSONL).exists():
             return
+        printer, has_lines = self._printer, wants_details() and not self._printer.quiet
+        has_bar = printer.err.is_interactive and not has_lines  # unlike lines, it leaves the answers at the end
         try:
-            with publishing(self._run, None if self._printer.quiet else self._printer.err.print):
+            with (
+                progress_bar([self._run.path] if has_bar else [], printer),
+                publishing(self._run, printer.err.print if has_lines else None),
+            ):
                 write_exports(self._run)
         except (RunDirectoryError, OSError) as error:
-            self._printer.warn(f"cannot write the exports: {error}")
+            printer.warn(missing_exports_warning(self._run, str(error)))
         self._is_exported = True
 
     def warn_of_missing_exports(self) -> None:
-        if warning := missing_exports_warning(self._run):
+        if not self._is_exported and (warning := missing_exports_warning(self._run)):
             self._printer.warn(warning)
 
     def _follow(self, live: LiveProgress) -> None:

@@ -302,8 +302,8 @@ class Toxics(_LinkFault):
             super().end(injection)
         if http:
             http.wait_for_retries()
-        told = ", ".join(f"{text} {count} times" for text, count in counted.items() if count > 1)
-        return totals + (f"; in total {told}" if told else "")
+        told = ", ".join(f"{text} acted {count} times" for text, count in counted.items() if count > 1)
+        return totals + (f"; until the heal, {told}" if told else "")
 
     def unseen(self, injection: Injection, seen: Sequence[str | None]) -> str:
         return f"{super().unseen(injection, seen)} ({', '.join(injection.memory.get('unseen', injection.toxics))})"

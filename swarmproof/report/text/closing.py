@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof.judge.answers import Value
@@ -21,6 +21,8 @@ LABEL_WIDTH: Final = 10
 #: Only lists of clauses exceed the first, which fits on two lines, and only quotations the second.
 _LIST_CHARS: Final = 260
 _MAX_CHARS: Final = 380
+#: Room for the count of what is left out.
+_COUNT_CHARS: Final = 25
 
 _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
 _NOUNS: Final = {"problem": "problem", "observed": "observation"}
@@ -28,12 +30,14 @@ _NOUNS: Final = {"problem": "problem", "observed": "observation"}
 
 def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = False) -> list[Line]:
     """Return at most `MAX_LINES` lines. With `is_complete`: all answers and next steps in full, without remarks."""
-    fit: Callable[[str], str] = str if is_complete else _shortened
-    steps = list(map(fit, summary.next_steps))
-    if steps[1:] and not is_complete:
-        steps = [f"{steps[0]}; {some(len(steps) - 1, 'more step')} (--details)"]
-    answers = [(STYLE_OF_VERDICT.get(summary.colour, ""), f"verdict {summary.headline}   {fit(summary.reason)}")]
-    answers += [(_STYLES.get(row.value, ""), _aligned(row.label, fit(row.text))) for row in summary.rows]
+    reason, texts, steps = summary.reason, [row.text for row in summary.rows], summary.next_steps
+    if not is_complete:
+        reason, texts = _shortened(reason, _MAX_CHARS), [_shortened(text, _LIST_CHARS) for text in texts]
+        more = f"; {some(len(steps) - 1, 'more step')} (--details)" if steps[1:] else ""
+        steps = (steps[0] + more,)
+    answers = [(STYLE_OF_VERDICT.get(summary.colour, ""), f"verdict {summary.headline}   {reason}")]
+    for row, text in zip(summary.rows, texts, strict=True):
+        answers.append((_STYLES.get(row.value, ""), _aligned(row.label, text)))
     answers += [("", _aligned("next", step)) for step in steps]
     last = [("", _aligned("report", report))] if report else []
     if is_complete:
@@ -79,8 +83,7 @@ def _remark_lines(remarks: Sequence[Remark]) -> list[Line]:
     """Return the lines of these remarks, with equal labels together."""
     labels = [remark.label for remark in remarks]
     ordered = sorted(remarks, key=lambda remark: labels.index(remark.label))
-    # The clauses of a counterexample prove nothing apart.
-    texts = (_aligned(label, _shortened(text, is_list=label not in ("example", "cause"))) for label, text in ordered)
+    texts = (_aligned(label, _shortened(text, _MAX_CHARS)) for label, text in ordered)
     return [("", part) for text in texts for part in _wrapped(text)]
 
 
@@ -88,15 +91,17 @@ def _aligned(label: str, text: str) -> str:
     return f"{label:<{LABEL_WIDTH}}{text}"
 
 
-def _shortened(text: str, *, is_list: bool = True) -> str:
-    """Put a text on one line. A long list loses its last clauses, and a long quotation its middle."""
-    whole = text = " ".join(text.split())
-    if is_list and len(text) > _LIST_CHARS and (ends := list(_clause_ends(text))):
-        text = text[: max((end for end in ends if end <= _LIST_CHARS), default=ends[0])]
+def _shortened(text: str, list_chars: int) -> str:
+    """Put a text on one line. A long list loses whole clauses but not its last, and a long quotation its middle."""
+    text = " ".join(text.split())
+    *ends, last = list(_clause_ends(text)) or [0]
+    if len(text) > list_chars and ends:
+        kept = max(1, sum(end + len(text) - last <= list_chars - _COUNT_CHARS for end in ends))
+        text = f"{text[: ends[kept - 1]]}; [{len(ends) + 1 - kept} more (--details)]{text[last:]}"
     if len(text) > _MAX_CHARS:
         head, tail = re.sub(r" \S{0,30}$", "", text[:WIDTH]), re.sub(r"^\S{0,30} ", "", text[-WIDTH // 2 :])
-        text = f"{head} […] {tail}"
-    return text if text == whole else f"{text.removesuffix(' (--details)')}; and more (--details)"
+        text = f"{head} [{len(text) - len(head + tail)} more characters (--details)] {tail}"
+    return text
 
 
 def _clause_ends(text: str) -> Iterator[int]:

@@ -13,7 +13,7 @@ from swarmproof.report.numbers import count, roughly, some
 
 #: A median that rose by this factor, and by this much, is mentioned. A cold start can hide that rise in the p99.
 _SLOWER: Final = 1.5
-_NOTICEABLE_US: Final = 10_000
+_NOTICEABLE_US: Final = 20_000
 #: A longer response time is that of a request which waited for the fault.
 _WAIT_US: Final = 500_000
 
@@ -31,7 +31,7 @@ def clients_text(contents: Contents, replies: Value) -> str:
     elif replies is Value.NO:
         parts.append("at least one reply was wrong")
     elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
-        parts.append("none was wrong" if replies is Value.YES else "none was shown to be wrong")
+        parts.append("none was wrong" if replies is Value.YES else "no wrong reply was seen")
     if contents.response_times is None:
         contents.response_times = _response_times(contents)
     return "; ".join(filter(None, [", ".join(parts), contents.response_times]))

@@ -32,7 +32,7 @@ def _counts(check: StoredCheck, loss: LostWrites | None) -> Iterator[str]:
         ]
         if number
     ]
-    edits += [f"the contents of {some(ledger.wrong_contents, 'entry')}"] if ledger.wrong_contents else []
+    edits += [f"{some(ledger.wrong_contents, 'entry')} with wrong contents"] if ledger.wrong_contents else []
     if lost:
         when = _when(check, loss, lost)
         among = count(total or 0) if when and not edits else some(total or 0, "write")

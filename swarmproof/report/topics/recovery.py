@@ -44,7 +44,7 @@ def recovery_text(contents: Contents) -> str:
     elif faults[1:]:
         text += f" at worst, in {some(len(faults), 'fault')}"
     elif faults[0].kind in IN_TURN:
-        text += " at worst"
+        text = f"the longest outage was over after {at_most(time.after_s)}"
     return f"{text} ({some(len(time.too_rare), 'request name')} too rare to judge)" if time.too_rare else text
 
 

@@ -5,8 +5,9 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import and_more, name_some
+from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
-from swarmproof.judge.verdict import INVALID, NOT_CLAIMED
+from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.records.measurements.evidence import USERS_DIED
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.contents import Contents
@@ -29,12 +30,12 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
     problems = result.decision.problems if result.decision else []
     is_script_blamed = any(finding.check == "user code" for finding in problems)
     texts = {
-        "problem": [finding.sentence for finding in untold if finding in problems],
+        "problem": _by_kind([finding for finding in untold if finding.effect != NOTED]),
         "exit": [result.exit_note],
-        "leftover": [_left_behind(result)],
+        "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
         "failed": [_failed_requests(contents.info.load)],
-        "observed": [finding.sentence for finding in untold if finding not in problems],
+        "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed else [_exceptions(contents.info.load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks],
         "note": list(_notes(contents, result)),
@@ -55,8 +56,20 @@ def dead_users(contents: Contents) -> str:
     return f"{f'{count(died)} of ' if died <= users else ''}{some(max(died, users), 'user')} died of an exception"
 
 
-def _left_behind(result: Result) -> str:
-    return "".join(result.left_behind[:1]) + and_more(len(result.left_behind) - 1, before="; ", after=" (--details)")
+def _by_kind(findings: Sequence[Finding]) -> list[str]:
+    kinds: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for finding in findings:
+        kinds[finding.kind, finding.effect].append(redact(finding.sentence))
+    return [first + and_more(len(rest), before="; ", after=" like it (--details)") for first, *rest in kinds.values()]
+
+
+def _left_behind(contents: Contents) -> str:
+    ledgers = contents.stored.ledgers.values()
+    if not (total := sum(ledger.left_behind for ledger in ledgers)):
+        return ""
+    paths = [path for ledger in ledgers for path in ledger.left_behind_paths][:2]
+    more = and_more(total - len(paths), before=" ", after=" (--details)", number=count)
+    return f"{some(total, 'object')} could not be deleted: {', '.join(paths)}{more}"
 
 
 def _example(contents: Contents, problems: Sequence[Finding]) -> str:
@@ -66,8 +79,9 @@ def _example(contents: Contents, problems: Sequence[Finding]) -> str:
         if check.race.race and check.race.requests:
             return f"at once, {' and '.join(check.race.requests)}; then {check.race.result}"
         if check.counterexample and check.counterexample.kind != "failed assert":
-            is_main = check.counterexample == next(filter(None, (other.counterexample for other in violated.values())))
-            return (is_main and contents.example.sentence) or check.counterexample.sentence  # the former is unredacted
+            # verdict.json also hides the values that only look like secrets, and counterexample.json does not.
+            is_same = redact(contents.example.sentence) == check.counterexample.sentence
+            return (contents.example if is_same else check.counterexample).sentence
     return ""
 
 
@@ -102,7 +116,7 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
     for ruling in explained[:1]:
         more = and_more(len(explained) - 1, before="; ", after=" (--details)")
         yield f"{ruling.sentence}, explained by {ruling.explained_by}{more}"
-    yield from contents.unjudged_notes
+    yield from contents.warnings
     load, span = contents.info.load, contents.latency.span()
     if len(load.lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s)):
         yield busy_seconds_text(load)

@@ -134,7 +134,7 @@ def test_when_it_is_healed_it_says_how_often_it_acted_in_all() -> None:
     link_control.add(down_latency_hits=1)
     seen(strike)
     link_control.add(down_latency_hits=56)
-    assert FAULT.end(strike) == "; in total latency=5ms 57 times"
+    assert FAULT.end(strike) == "; until the heal, latency=5ms acted 57 times"
     assert link_control.applied == {}
 
 

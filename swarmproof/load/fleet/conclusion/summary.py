@@ -38,7 +38,7 @@ def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[s
     from swarmproof.report.text.closing import load_test_lines
 
     contents = Contents(run, read_run_info(run).to_json(), latency=store, violations=read_violations(run)[0])
-    contents.unjudged_notes = list(store.metrics.notes())
+    contents.warnings = list(store.metrics.notes())
     return [text for _, text in load_test_lines(contents, records)]
 
 

@@ -13,6 +13,7 @@ import gevent
 from gevent.event import Event
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 
+from swarmproof.core.details import wants_details
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records
@@ -54,6 +55,7 @@ from swarmproof.records.run.load_info import LoadInfo, RequestError, UsedUpFeed
 from swarmproof.records.run.progress import ProgressWriter
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.records.step_progress import publishing
 from swarmproof.report.topics.failures import errors_of
 from swarmproof.targets.runtime.ending import handling
 from swarmproof.targets.stores.address import without_passwords
@@ -102,6 +104,7 @@ class Commander(RunExtension):
         self._watch = Watch({})
         self._progress: ProgressWriter | None = None
         self._results = Results()
+        self._unexported: RunDirectory | None = None  # the run whose failed export has been reported
         self._conclusion = Conclusion(environment)
         self._metrics: MetricsServer | None = serve_metrics(self)
 
@@ -431,7 +434,12 @@ class Commander(RunExtension):
                 self._print_result()
                 self._export()
         self._conclusion.verdicts.print_report()  # if a signal came before it was printed
-        if self.run and self._exports and (warning := missing_exports_warning(self.run)):
+        if (
+            self.run
+            and self.run is not self._unexported
+            and self._exports
+            and (warning := missing_exports_warning(self.run))
+        ):
             logger.warning("%s", warning)
 
     def _print_result(self) -> None:
@@ -476,10 +484,11 @@ class Commander(RunExtension):
             return
         try:
             load = read_run_info(self.run).load
-            with self._conclusion.publishing_progress(self.run):
+            with publishing(self.run, logger.info if wants_details() else None):  # the answers stay at the end
                 self._results.write(self.run, load.end_ns or self.end_ns, load.start_time or 0.0)
         except (RunDirectoryError, OSError) as error:
-            logger.error("cannot write the exports: %s", error)
+            logger.error("%s", missing_exports_warning(self.run, str(error)))
+            self._unexported = self.run
 
     def _note_end(self, run: RunDirectory, *, is_last: bool) -> None:
         """Add to run.json how the load ended. `is_last`: all workers have sent their last report."""
