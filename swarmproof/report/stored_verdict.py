@@ -269,6 +269,8 @@ class StoredVerdict(JsonRecord):
 
     verdict: str = ""
     summary: str = ""
+    #: The claim, if it is weaker than linearizability.
+    claims: str = ""
     #: These two are None in the files of earlier releases.
     has_claims: bool | None = None
     not_checked: Sequence[str] | None = None

@@ -132,7 +132,8 @@ class _Writer:
             for finding in (passes[name] for name in claim.checks if name in passes):
                 others = len(self._stored.ledgers) - 1
                 more = f"; {some(others, 'more ledger')} passed too" if others > 0 else ""
-                return f"{self._state(finding)}{'' if claim.stated else ' (default claim)'}{more}"
+                weaker = f" (claim: {claim.claim})" if claim.claim == self._stored.claims else ""
+                return f"{self._state(finding)}{weaker if claim.stated else ' (default claim)'}{more}"
         return ""
 
     def _clients(self) -> str:
@@ -167,7 +168,9 @@ class _Writer:
         if problem := self._problem(RECOVERY):
             if problem.kind == LATE_RECOVERY and problem.sentence in self._stated and measured:
                 return f"too late: {measured}"
-            return self._because("failed" if answer.value is Value.NO else "unknown", problem)
+            text = self._because("failed" if answer.value is Value.NO else "unknown", problem)
+            # The problem may be that of a service which the requests do not need.
+            return f"{text}; {measured}" if measured and self._stored.check("liveness").verdict == VALID else text
         if answer.value is Value.NOT_ASKED:
             return f"not tested: {answer.sentence}"
         passed = next(found.sentence for found in answer.findings if found.effect == VALID and found.examined)

@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
+from tests.support.console import answers_in
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
 
@@ -16,6 +17,7 @@ OPERATIONS += ("websocket echo binary", "websocket echo text")
 
 
 @pytest.mark.extended
+@pytest.mark.usefixtures("without_details")
 @pytest.mark.timeout(400)
 def test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue(tmp_path: Path) -> None:
     assert "swarmproof run demo" in (ROOT / "Makefile").read_text()
@@ -26,8 +28,10 @@ def test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untru
     assert {name for name in OPERATIONS if not counts.get(name)} == set()
     records = read_faults(run)
     assert [(one.kind, one.target, one.took_effect) for one in records] == [("kill", "leader", True)] * 2
-    lines = re.findall(r"leader n\d killed at .* leads term \d+ after [\d.]+ s; first acknowledged write", done.stdout)
-    assert len(lines) == 2, done.stdout
+    assert "in 2 faults" in answers_in(done.stdout)["recovery"]
+    details = swarmproof("report", "--details", "runs/latest", directory=tmp_path).stdout
+    lines = re.findall(r"leader n\d killed at .* leads term \d+ after [\d.]+ s; first acknowledged write", details)
+    assert len(lines) == 2, details
     verdict = run.read_json("verdict.json")
     undecided = {check["name"] for check in verdict["checks"] if check["verdict"] == "unknown"}
     # Beside other tests the generator itself may be too slow to be believed, and says so. Nothing else may be in doubt.

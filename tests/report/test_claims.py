@@ -53,7 +53,7 @@ def lost(tmp_path: Path) -> RunDirectory:
 
 def test_the_console_says_what_was_claimed_and_what_is_stronger(late: RunDirectory) -> None:
     (line,) = [line for line in render_report(late).splitlines() if line.startswith("verdict")]
-    assert line == "verdict VALID   no acknowledged write is lost, as claimed"
+    assert re.fullmatch(r"verdict VALID   .* all found.* \(claim: no lost writes\)", line)
     assert re.search(r"linearizability +not claimed .*1 read was stale, by 1.00 s", render_report(late))
 
 

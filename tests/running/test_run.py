@@ -142,7 +142,7 @@ def test_ctrl_c_ends_the_load_early_and_still_gives_a_verdict(tmp_path: Path) ->
     command = Command("run", "raft-failover", *options, directory=tmp_path)
     command.read_until("SIGSTOP")
     command.signal(signal.SIGINT)
-    text = command.read_until("report ")
+    text = command.read_until("report.html")
     assert "Ctrl-C: ending the load early" in text
     assert "final read of" in text
     assert command.wait(60) == 2  # the plan's kills were never due

@@ -38,7 +38,7 @@ def test_json_alone_is_on_standard_output(tmp_path: Path) -> None:
     done = run_locust(tmp_path, "--json", "--threshold", "p99<60s")
     (row,) = json.loads(done.stdout)
     assert row["name"] == "tick"
-    for told in ("operation ", "payload mismatch", "report  runs/", "threshold  passed"):
+    for told in ("operation ", "payload mismatch", "report    runs/", "threshold  passed"):
         assert told in done.stderr, "nothing is lost for it"
 
 

@@ -1,0 +1,139 @@
+"""The default end of a run: eight lines with the answers, and at most 15 after the table."""
+
+import re
+from collections.abc import Callable
+from xml.etree import ElementTree
+
+import pytest
+
+from swarmproof.core.details import DETAILS_VARIABLE
+from swarmproof.judge.answers import Value
+from swarmproof.judge.verdict import Check, Examined, Verdict
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.junit import render_junit
+from swarmproof.report.markdown import run_markdown
+from swarmproof.report.outcome import check_path
+from swarmproof.report.text.closing import WIDTH
+from swarmproof.report.text.console import answer_lines, detail_lines, report_lines
+from swarmproof.report.text.printer import Printer
+from swarmproof.report.topics.clients import clients_text
+from swarmproof.running.api.execution import result
+from tests.support.console import answers_in
+
+pytestmark = pytest.mark.usefixtures("without_details")
+
+S, MS = 10**9, 10**6
+
+
+def printed(contents: Contents) -> str:
+    return "\n".join(text for _, text in report_lines(contents))
+
+
+def passed(name: str, **evidence: object) -> Check:
+    return Check(name, "valid", "it passed", evidence, examined=Examined(1))
+
+
+def killed(folder, *checks: Check, during: Callable[[int], tuple[int, int]] = lambda _: (MS, FAILED)) -> Contents:
+    """200 requests of 64 ms in 20 s. `during` gives the time and outcome of the 40 that meet the kill."""
+    recorder, store = LatencyRecorder(), LatencyStore(None, 100 * S, 120 * S)
+    for at_ns in range(100 * S, 120 * S, 100 * MS):
+        took_ns, outcome = during(at_ns) if 110.5 * S <= at_ns < 114.5 * S else (64 * MS, OK)
+        recorder.record("GET /", at_ns, at_ns, at_ns + took_ns, outcome)
+    store.add(recorder.take())
+    times = {"requested_ns": 110_500 * MS, "effect_ns": 110_500 * MS, "healed_ns": 114_500 * MS}
+    fault = FaultRecord(1, "kill", "server", "server", took_effect=True, figures={"away_s": 2.0}, **times)
+    contents = Contents(RunDirectory(folder), faults=[fault], latency=store)
+    usual = [passed("protocol"), passed("generator"), passed("liveness", recovery={"after_s": 4.01})]
+    contents.use_verdict(Verdict([*usual, *checks]))
+    return contents
+
+
+@pytest.mark.parametrize(
+    ("during", "ending"),
+    [
+        (lambda _: (MS, FAILED), "no success during it"),
+        (lambda at_ns: (114_500 * MS - at_ns, OK), "4.0 s during it"),
+        (lambda _: (241 * MS, OK), "241 ms during it; p50 rose from 64 ms to 241 ms"),
+        (lambda at_ns: (MS, FAILED) if at_ns % S else (70 * MS, OK), "70 ms during it, when most requests failed"),
+    ],
+    ids=["refused", "paused", "slow", "mostly refused"],
+)
+def test_refused_connections_do_not_flatter_the_response_times(tmp_path, during, ending):
+    assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"p99 64 ms before the fault, {ending}")
+
+
+def test_without_a_ledger_the_headline_has_the_fault_and_the_invariant(tmp_path):
+    invariant = passed("invariant sum", invariant="sum")
+    invariant.family = "invariant"
+    answers = answers_in(printed(killed(tmp_path, invariant)))
+    assert answers["verdict"] == "VALID   server was killed once, and was back within 4.1 s; the invariant 'sum' held"
+    assert answers["clients"].startswith("40 of 200 requests failed, none was wrong")
+    assert answers["recovery"] == "every request worked again after 4.1 s"
+
+
+def test_a_resource_counts_its_creates_and_its_edits_apart(tmp_path):
+    counts = {"acknowledged": 20, "lost": 4, "changes": 30, "lost_edits": 3, "acknowledged_writes": 41}
+    check = Check("ledger notes", "invalid", "4 of 20 are missing", {"ledger": "notes", "lost_writes": 7, **counts})
+    assert answers_in(printed(killed(tmp_path, check)))["lost"] == "4 of 20 writes, and 3 of 30 edits"
+
+
+def test_every_output_has_the_same_answers(invalid, capsys):
+    contents = read_contents(invalid)
+    answers, api = answers_in(printed(contents)), result(1, contents)
+    assert re.fullmatch(r"(at least )?1 of [\d ]+, acknowledged in the 0.1 s before the kill", answers["lost"])
+    assert check_path(invalid.path, Printer(), store=False) == 1
+    assert answers_in(capsys.readouterr().out) == answers
+    assert {answer.label: answer.text for answer in api.answers.values()}.items() < answers.items()
+    assert (api.answers["data"].value, bool(api.answers["data"]), bool(api.answers["test"])) == ("no", False, True)
+    assert answers["verdict"] == f"INVALID   {api.summary}"
+    assert all(answer.text in run_markdown(contents).split("```")[1] for answer in api.answers.values())
+    failure = ElementTree.fromstring(render_junit(contents)).find(".//testcase[@name='durability']/failure")
+    assert failure.text.startswith(failure.get("message"))
+    assert f"next: {api.next_steps[0]}" in failure.text
+
+
+def test_stored_runs_end_with_the_answers(valid, broken_replies, without_effect, half_there):
+    for run in (valid, broken_replies, without_effect, *half_there):
+        contents = read_contents(run)
+        assert answers_in(printed(contents))["verdict"].startswith(contents.result.headline)
+
+
+@pytest.mark.parametrize(
+    "text", ["short", "word " * 45, "a clause (with; brackets); " * 50, "x" * 5000, "a\nb\n" * 30], ids=len
+)
+def test_what_does_not_fit_is_counted_and_is_in_the_details(tmp_path, monkeypatch, text):
+    checks = [Check(f"check {n}", "invalid", f"fault {n}: {text}.", not_checked=(f"part {n}.",)) for n in range(30)]
+    contents = killed(tmp_path, *checks)
+    contents.faults *= 40
+    contents.problems = [f"{text} {n}" for n in range(9)]
+    contents.facts = {"load": {"errors": [{"operation": "/", "error": text + "!" * n, "count": 1} for n in range(30)]}}
+    short = printed(contents)
+    assert answers_in(short)["test"].endswith("31 things were not checked (--details)")
+    assert re.search(r"^omitted +.*\d\d problems.* \(--details\)$", short, re.MULTILINE)
+    assert max(map(len, short.splitlines())) <= WIDTH
+    assert answers_in(short)["verdict"].endswith(".")
+    monkeypatch.setenv(DETAILS_VARIABLE, "1")
+    full = printed(contents)
+    assert all(f"fault {n}: " in full and f"part {n}." in full for n in range(30))
+
+
+def places_in(value):
+    for key in list(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ():
+        yield value, key
+        yield from places_in(value[key])
+
+
+@pytest.mark.extended
+def test_any_value_of_a_verdict_may_be_damaged(invalid):
+    contents = read_contents(invalid)
+    for holder, key in list(places_in(contents.verdict)):
+        original = holder[key]
+        for wrong in (None, "x", [{}], float("inf")):
+            holder[key] = wrong
+            answers_in("\n".join(text for _, text in answer_lines(contents)))
+            assert detail_lines(contents)
+            assert render_junit(contents)
+        holder[key] = original
