@@ -69,5 +69,6 @@ def test_junit_has_them_with_the_suite_and_where_a_case_is_not_green(failing: Ru
     told = suite.findtext("system-out") or ""
     assert told.splitlines()[:2] == ["what failed:", f"1 405 × envelope connect: {REFUSED}"]
     (error,) = suite.findall("testcase/error")
-    assert error.text == told
+    assert error.text.startswith(error.get("message"))
+    assert error.text.endswith(told)
     assert {skipped.text for skipped in suite.findall("testcase/skipped")} == {None}

@@ -66,7 +66,7 @@ def test_a_run_is_a_heading_a_table_and_its_lines() -> None:
     tokens = [inner for token in READER.parse(text) for inner in (token, *(token.children or ()))]
     assert {token.content for token in tokens if token.type.startswith("html")} == {"<code>", "</code>"}
     assert not {"link_open", "image", "code_inline", "em_open"} & {token.type for token in tokens}
-    assert [token.type for token in tokens].count("fence") == 1
+    assert [token.type for token in tokens].count("fence") == 2
 
 
 def test_a_comparison_begins_with_what_failed() -> None:

@@ -109,5 +109,6 @@ def unconfirmed_values(audit: Audit) -> Iterator[Doubt]:
         remedy = "read the value in the form in which it is written, or see why it is not stored"
         yield Doubt(Cause.UNPROVED_FIELD, Advised(text, remedy, in_full=in_full))
     if edits.values.unseen_edits and not edits.values.seen_edits and not audit.leader:
-        text = Advised("every edit was replaced or deleted before a read showed it", "keep some, or call saw()")
+        remedy = f"keep some, or {'read each object after editing it' if audit.ledger.resource else 'call saw()'}"
+        text = Advised("every edit was replaced or deleted before a read showed it", remedy)
         yield Doubt(Cause.UNSEEN_EDITS, text)
