@@ -57,7 +57,7 @@ def _without_crash_loops(absences: Sequence[Absence], faults: Sequence[FaultPeri
     next_exits: dict[str, int] = {}
     for absence in sorted(absences, key=lambda absence: -absence.down_ns):
         down_ns, exit_ns = absence.down_ns, next_exits.get(absence.service, math.inf)
-        stayed_up = exit_ns >= (absence.ready_ns or math.inf) + RECOVERY_BOUND_S * NS_PER_S
+        stayed_up = exit_ns >= (absence.ready_ns or _due_ns(absence)) + RECOVERY_BOUND_S * NS_PER_S
         if stayed_up or any(down_ns < fault.requested_ns <= exit_ns for fault in faults):
             yield absence
         if absence.has_exited:
@@ -68,19 +68,26 @@ def _deadline_of(fault: FaultPeriod, plain: Deadline, absences: Iterable[Absence
     if (healed_ns := fault.healed_ns) is None:
         return plain
     deadline = plain._replace(healed_ns=healed_ns)
-    allowed: set[tuple[str, bool]] = set()  # once each, or two services could take turns for ever
+    plain_ns = deadline.at_ns
+    allowed: set[str] = set()
     for absence in absences:
-        if not fault.requested_ns <= absence.down_ns <= deadline.at_ns + absence.unnoticed_s * NS_PER_S:
+        # A service may go down while it waits for another, but two must not take turns for ever.
+        until_ns = plain_ns if absence.service in allowed else deadline.at_ns
+        if not fault.requested_ns <= absence.down_ns <= until_ns + absence.unnoticed_s * NS_PER_S:
             continue
-        started_s = max((absence.down_ns - healed_ns) / NS_PER_S + absence.back_off_s, 0)
-        due_s = started_s + _SLOWDOWN * absence.start_s + absence.probes_s
-        back_s = min(due_s, ((absence.ready_ns or math.inf) - healed_ns) / NS_PER_S)
-        within_s, key = min(math.ceil(back_s) + plain.within_s, _MAX_DEFAULT_S), (absence.service, absence.has_exited)
-        if back_s > _PROMPT_S and within_s > deadline.within_s and key not in allowed:
-            allowed.add(key)
+        back_s = (min(_due_ns(absence, healed_ns), absence.ready_ns or math.inf) - healed_ns) / NS_PER_S
+        within_s = min(math.ceil(back_s) + plain.within_s, _MAX_DEFAULT_S)
+        if back_s > _PROMPT_S and within_s > deadline.within_s:
+            allowed.add(absence.service)
             reason = f"{plain.within_s:g} s, and {within_s - plain.within_s:g} s for {_describe(absence)}"
             deadline = Deadline(within_s, reason, healed_ns)
     return deadline
+
+
+def _due_ns(absence: Absence, healed_ns: int = 0) -> float:
+    """When the service should be ready. Its start may have waited for the heal."""
+    started_ns = max(absence.down_ns + absence.back_off_s * NS_PER_S, healed_ns)
+    return started_ns + (_SLOWDOWN * absence.start_s + absence.probes_s) * NS_PER_S
 
 
 def _describe(absence: Absence) -> str:

@@ -14,6 +14,7 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import (
     CRASHED_CHILD,
     FROZEN_CHILD,
@@ -77,12 +78,18 @@ class _Place:
     crash: str = ""
     #: Whether it seems to have been a job, such as one of a start script.
     has_finished: bool = False
+    #: Whether the last holder ended while the service kept running.
+    ended_alone: bool = False
 
 
 class ChildWatch:
     """Call `poll` regularly during the load, then until `is_settled`, and then `observations`. Not thread-safe."""
 
-    def __init__(self, node: Node, load_start_ns: int, follows_fault: Callable[[], bool]) -> None:
+    def __init__(self, node: Node, load_start_ns: int, follows_fault: Callable[[], bool], start_s: float) -> None:
+        """`start_s` is how long the service took to start. The successor of a child may need as long."""
+        self._start_s = start_s
+        #: The latest children that the service has replaced. Any thread may read it.
+        self.absences: list[Absence] = []
         self._node, self._load_start_ns, self._follows_fault = node, load_start_ns, follows_fault
         self._starts = node.starts
         self._children: dict[tuple[int, int], Child] = {}
@@ -156,7 +163,7 @@ class ChildWatch:
         if self._node.state is not State.PAUSED:
             self._starts, self._children = self._node.starts, {}
             for place in self._places or ():
-                place.holder, place.vacant_ns, place.crash = None, now_ns, ""
+                place.holder, place.vacant_ns, place.crash, place.ended_alone = None, now_ns, "", False
 
     def _update(self, child: Child | None, process: Descendant, now_ns: int, log_bytes: int) -> Child:
         child = child or Child(process, now_ns, log_bytes, status=ExitStatus(process.pid))
@@ -177,17 +184,24 @@ class ChildWatch:
         place = next((one for one in self._places or () if one.holder is child), None)
         if place is not None:
             place.holder, place.vacant_ns, place.crash, place.has_finished = None, now_ns, "", False
+            place.ended_alone = True
         return place
 
     def _fill_places(self) -> None:
         held = {place.holder.process.key for place in self._places or () if place.holder}
         free = [child for key, child in self._children.items() if key not in held and not child.is_routine]
-        for place in self._places or ():
+        for number, place in enumerate(self._places or (), 1):
             if place.holder is None:
                 place.holder = next((one for one in free if one.process.program == place.program), None)
                 if place.holder is not None:
                     free.remove(place.holder)
                     place.is_original = False
+                    if place.ended_alone and (self.absences or self._follows_fault()):
+                        self._note_absence(f"child process {number} of {self._node.name}", place.vacant_ns)
+
+    def _note_absence(self, name: str, down_ns: int) -> None:
+        absence = Absence(service=name, down_ns=down_ns, has_exited=True, start_s=self._start_s)
+        self.absences = [*self.absences, absence][-_MAX_OBSERVATIONS:]
 
     def _explain_ends(self, ended_ns: int) -> None:
         ended, self._ended = [one for one in self._ended if one[1] or one[0].is_long_lived], []

@@ -17,6 +17,7 @@ from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END, in_one_line
+from swarmproof.running.services import start_time_s
 from swarmproof.running.watch.child_watch import ChildWatch
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
@@ -54,6 +55,8 @@ class _Exit:
     will_restart: bool
     follows_fault: bool
     back_ns: int | None = None
+    #: If its restart policy applies after a fault.
+    absence: Absence | None = None
 
 
 @dataclass(slots=True)
@@ -93,6 +96,11 @@ class _Service:
             first_ns = self.failing_ns[0] if self.failing_ns else self.asked_ns
             self.failing_ns = first_ns, max(first_ns, earliest_ns)
             self.is_unhealthy |= health.is_unhealthy
+
+    def poll_readiness(self) -> None:
+        last = self.exits[-1] if self.exits else None
+        if last and last.absence and last.back_ns and not last.absence.ready_ns and self.member.answers():
+            last.absence |= Absence(ready_ns=time.monotonic_ns())
 
     def end_failures(self) -> None:
         if self.failing_ns and self.is_unhealthy:
@@ -170,14 +178,14 @@ class ServiceWatch:
         """`follows_fault` tells whether a fault is active, or its recovery deadline has yet to pass."""
         self._load_start_ns = load_start_ns
         parents = [one.member for one in self._all() if one.member.has_unknown_children]
-        local = [one.process for one in parents if isinstance(one.process, ChildProcess)]
-        self._children = [ChildWatch(node, load_start_ns, follows_fault) for node in local]
+        local = [one for one in parents if isinstance(one.process, ChildProcess)]
+        self._children = [ChildWatch(one.process, load_start_ns, follows_fault, self._start_s(one)) for one in local]
         self._not_checked = ["the child processes in containers"] if len(local) < len(parents) else []
         if self._children:
             self._poll_children()  # before any fault
             self._children_thread = threading.Thread(target=self._follow_children, name="children", daemon=True)
             self._children_thread.start()
-        if any(service.member.has_health_check for service in self._all()):
+        if any(service.member.has_health_check or service.member.back_off_s is not None for service in self._all()):
             self._thread = threading.Thread(target=self._follow, name="health", daemon=True)
             self._thread.start()
 
@@ -198,6 +206,8 @@ class ServiceWatch:
         """Return whether `absences` has changed. Call it as often as `poll_restarts`, which it includes."""
         self.poll_restarts()
         found = [absence for target in self._targets for absence in target.absences()]
+        found += [end.absence for service in list(self._services.values()) for end in service.exits if end.absence]
+        found += [absence for watch in self._children for absence in watch.absences]
         before, self.absences = self.absences, found
         return before != self.absences
 
@@ -223,6 +233,9 @@ class ServiceWatch:
         uptime_s, how = (now_ns - process.started_ns) / NS_PER_S, process.describe_end()
         failed, restarts = process.exit_code != 0, member.recovers
         service.exits.append(_Exit(now_ns, process.starts, uptime_s, failed, how, message, restarts, follows_fault))
+        if restarts and any(end.follows_fault for end in service.exits):
+            delays = Absence(back_off_s=member.back_off_s or 0.0, start_s=self._start_s(member))
+            service.exits[-1].absence = Absence(service=member.name, down_ns=now_ns, has_exited=True) | delays
 
     def end_load(self) -> None:
         """Stop reading health checks: some fail only because there is no load any more. Idempotent."""
@@ -314,6 +327,9 @@ class ServiceWatch:
         homes = [target.name for target in self._targets if member in target.members]
         return any((name, subject) in self._tolerances for subject in (None, member.name, *homes))
 
+    def _start_s(self, member: Member) -> float:
+        return max(start_time_s(target) for target in self._targets if member in target.members)
+
     def _all(self) -> list[_Service]:
         return [self._service(member) for target in self._targets for member in target.members]
 
@@ -325,6 +341,7 @@ class ServiceWatch:
         while not self._has_ended.is_set():
             for service in services:
                 service.poll()
+                service.poll_readiness()
             self._has_ended.wait(_POLL_S)
 
     def _observe(self, target: Target, deadline: float) -> None:

@@ -121,6 +121,10 @@ class Container:
             return self._exited.is_set() and not self._restart_is_due
 
     @property
+    def back_off_s(self) -> float | None:
+        return self._delay_s if self._policy.attempts else None
+
+    @property
     def was_signalled(self) -> bool:
         """Whether an exit now would be the result of a signal of ours."""
         return time.monotonic() < self._signalled_until
@@ -323,6 +327,9 @@ class Container:
             restarts = self._restart_is_due = is_crash and self._policy_applies()
             if is_crash and (code is None or not self.was_signalled):
                 self.recovers = restarts
+            if restarts:
+                was_stable = ended_ns - self.started_ns >= _STABLE_S * 1e9
+                self._delay_s = max(_FIRST_DELAY_S, 0 if was_stable else min(2 * self._delay_s, _LONGEST_DELAY_S))
             self._exited.set()
             reported, starts = self._reported, self.starts
             then = ", and its restart policy starts it again" if restarts else ""
@@ -331,16 +338,15 @@ class Container:
             on_death(self, message)
         reported.set()
         if restarts:
-            self._restart(starts, (ended_ns - self.started_ns) / 1e9)
+            self._restart(starts)
 
     def _policy_applies(self) -> bool:
         if self._code is None or self.was_signalled:
             return False
         return self._restarts < self._policy.attempts and (self._code != 0 or self._policy.after_success)
 
-    def _restart(self, starts: int, ran_s: float) -> None:
+    def _restart(self, starts: int) -> None:
         self._restarts += 1
-        self._delay_s = max(_FIRST_DELAY_S, 0 if ran_s >= _STABLE_S else min(2 * self._delay_s, _LONGEST_DELAY_S))
         try:
             if not self._closed.wait(self._delay_s) and self.starts == starts:
                 self.start(by_policy=True)

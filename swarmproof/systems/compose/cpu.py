@@ -53,6 +53,7 @@ class _Quota:
 
 class CpuLimit(Fault):
     name = "cpu-limit"
+    only_slows = True
     summary = "limits the CPU time of a container"
     recipes = (Recipe("{main} cpus=0.1", rank=240),)
     accepts = (CPUS,)

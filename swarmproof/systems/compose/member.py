@@ -49,6 +49,10 @@ class ContainerMember(Member):
         return self.process.recovers
 
     @property
+    def back_off_s(self) -> float | None:
+        return self.process.back_off_s
+
+    @property
     def has_completed(self) -> bool:
         """Whether it has finished as a one-shot job. Any service may be one, unless it listens or the plan calls it."""
         may_be_job = self.service.is_job or not (self.service.used or self._is_server)

@@ -86,7 +86,7 @@ class Pod:
     @property
     def is_ready(self) -> bool:
         """The condition Ready may be updated later than the state of a container."""
-        return self.is_live and self.has_started and self._condition("Ready").get("status") == "True"
+        return self.is_live and self.has_started and self.condition("Ready").get("status") == "True"
 
     @property
     def grace_s(self) -> float:
@@ -127,11 +127,11 @@ class Pod:
         status = self.body.get("status", {})
         if not self.is_terminating:
             return f"failed ({_explain(status)})"
-        disruption = self._condition("DisruptionTarget")
+        disruption = self.condition("DisruptionTarget")
         return f"was removed ({disruption.get('reason')})" if disruption.get("status") == "True" else "was deleted"
 
     def why_not_ready(self) -> str:
-        if (scheduled := self._condition("PodScheduled")).get("status") == "False":
+        if (scheduled := self.condition("PodScheduled")).get("status") == "False":
             return f"pod {self.name} cannot be scheduled ({_explain(scheduled)})"
         for one in self.statuses:
             name, state = one["name"], one["state"]
@@ -152,7 +152,7 @@ class Pod:
         self._doubtful_since = self._doubtful_since or time.monotonic()
         return time.monotonic() - self._doubtful_since > _DOUBT_S
 
-    def _condition(self, kind: str) -> Object:
+    def condition(self, kind: str) -> Object:
         return next((one for one in self.body.get("status", {}).get("conditions", ()) if one["type"] == kind), {})
 
     def _running(self) -> set[str]:

@@ -15,6 +15,7 @@ from typing import Final
 
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END
 from swarmproof.systems.kubernetes import cleanup, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
@@ -25,7 +26,7 @@ from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
 from swarmproof.systems.kubernetes.deploys.changes import Changes
 from swarmproof.systems.kubernetes.entrances import Entrances
 from swarmproof.systems.kubernetes.jobs import Jobs
-from swarmproof.systems.kubernetes.monitoring.events import Events, describe
+from swarmproof.systems.kubernetes.monitoring.events import Events, describe, is_failed_liveness
 from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.monitoring.usage import Meter
 from swarmproof.systems.kubernetes.monitoring.watch import Watch
@@ -138,7 +139,7 @@ class Stack(Target):
                 self._meter.start()
                 self.agents.start()
                 for workload in self.workloads.values():
-                    workload.incidents.is_started = True
+                    workload.end_start()
             except BaseException:
                 with suppress(TargetError):  # the next call reports it
                     self.stop()
@@ -222,6 +223,8 @@ class Stack(Target):
         is_current = not self._is_listing or (pod and pod.uid == about.get("uid") and not pod.is_ready)
         if event.get("type") == "Warning" and (workload or self.definition.is_fresh) and is_current:
             self._events.note_warning(event, workload.name if workload else "")
+        if workload and pod and not self._is_listing and is_failed_liveness(event):
+            workload.note_failed_liveness(pod)
         if not self._is_listing and (workload or self.definition.is_fresh):
             self._logs.note(workload.log_path_of(pod) if workload else self._log_path, describe(event))
 
@@ -256,6 +259,9 @@ class Stack(Target):
         if table := self.entrances.host_table():
             table |= json.loads(self.guard.environment.get(host_table.VARIABLE, "{}"))
             self.guard.environment[host_table.VARIABLE] = json.dumps(table)
+
+    def absences(self) -> Sequence[Absence]:
+        return [absence for workload in self.workloads.values() for absence in workload.incidents.absences()]
 
     def _observe(self, load_start_ns: int, load_end_ns: int, deadline: float) -> Sequence[Observation]:
         workloads = self.workloads.values()

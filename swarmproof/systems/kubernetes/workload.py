@@ -9,6 +9,7 @@ from typing import Final
 
 from swarmproof.systems.kubernetes.definition import STATEFUL_SET, WorkloadSpec
 from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.monitoring import delays
 from swarmproof.systems.kubernetes.monitoring.events import Events
 from swarmproof.systems.kubernetes.monitoring.incidents import Incidents
 from swarmproof.systems.kubernetes.monitoring.logs import Logs
@@ -72,6 +73,16 @@ class Workload:
         finally:
             self._rollouts -= 1
             self._expects_template = False
+
+    def end_start(self) -> None:
+        """From now on, restarts are incidents. An old pod may last have become ready long after its start."""
+        starts_s = (delays.start_s(pod) for pod in self.pods if pod.is_ready)
+        self.incidents.start_s = min(max(starts_s, default=0.0), self.ready_within_s)
+        self.incidents.is_started = True
+
+    def note_failed_liveness(self, pod: Pod) -> None:
+        with self._lock:
+            self.incidents.note_failed_liveness((self.member_of(pod) or self).name, pod)
 
     def close(self) -> None:
         """The run is over: end all waits, and report nothing more."""

@@ -52,6 +52,7 @@ def main(behaviour: str, host: str, port: str, *database: str) -> None:
     poisoned = Path("poisoned")
     if poisoned.exists():
         leave(1)
+    time.sleep(float(os.environ.get("START_S", "0")))
     threading.Thread(target=ThreadingHTTPServer((host, int(port)), Handler).serve_forever, daemon=True).start()
     log("healthy")
     if behaviour in (DEGRADES, PERIODIC):

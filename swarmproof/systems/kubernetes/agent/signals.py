@@ -11,6 +11,7 @@ from swarmproof.faults.recipes import ALL_DOWN, Hold, Recipe
 from swarmproof.records.periods import show_s
 from swarmproof.systems.kubernetes.agent.processes import PodProcesses, running_containers
 from swarmproof.systems.kubernetes.member import PodMember
+from swarmproof.systems.kubernetes.monitoring import delays
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.targets.base import Member
 from swarmproof.targets.runtime.errors import TargetError
@@ -18,8 +19,6 @@ from swarmproof.targets.runtime.errors import TargetError
 if TYPE_CHECKING:
     from swarmproof.systems.kubernetes.target import WorkloadTarget
 
-#: The kubelet restarts a container at once the first time. Then it waits this long, and twice as long each time.
-_FIRST_BACK_OFF_S, _MAX_BACK_OFF_S = 10.0, 300.0
 _LOOK_EVERY_S: Final = 0.5
 _KILLED: Final = 128 + Signals.SIGKILL
 
@@ -31,8 +30,7 @@ class _InPod(Fault):
 
     def _wait_until_ready(self, injection: Injection, member: PodMember, since_ns: int) -> None:
         """A pod may still be shown as ready after its exit, so its restart must have been seen first."""
-        restarts = max((one["restartCount"] for one in member.pod.statuses), default=0) if member.pod else 0
-        back_off_s = min(_FIRST_BACK_OFF_S * 2 ** min(restarts - 1, 10), _MAX_BACK_OFF_S) if restarts else 0.0
+        back_off_s = delays.back_off_s(member.pod) if member.pod else 0.0
 
         def is_back() -> bool:
             if (pod := member.pod) is None:

@@ -26,6 +26,11 @@ def describe(event: Object) -> str:
     return f"{event.get('type')} {event.get('reason')} on {about.get('kind')} {about.get('name')}: {text}"
 
 
+def is_failed_liveness(event: Object) -> bool:
+    """The kubelet names the kind of probe only in its message."""
+    return event.get("reason") == "Unhealthy" and str(event.get("message")).startswith("Liveness probe failed")
+
+
 class Events:
     """The latest warnings, each with the workload or other object that it concerns."""
 
