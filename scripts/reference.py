@@ -115,7 +115,7 @@ The required `kind` is one of these systems:
 ### [evidence]
 
 - `writes_before_kill` (default 1): Writes needed in the 100 ms (for a `command`, 2 s) before each kill.
-- `recovery_within_s` (default 10): How soon after a heal every request name must work again.
+- `recovery_within_s` (default 10, [or more](faults.md#the-deadline)): How soon after a heal everything must work again.
 
 ## Workloads
 

@@ -91,6 +91,10 @@ class Injection:
     #: When it was fully applied, if its evidence comes only with later traffic. Its duration counts from then.
     in_force_ns: int | None = None
     has_begun: bool = field(default=False, init=False)
+    #: When the load began; None without one.
+    load_start_ns: int | None = field(default=None, init=False)
+    #: When it really began, if `inject` has waited for its moment.
+    postponed_to_ns: int | None = field(default=None, init=False)
     #: When it was over, if it has ended by itself.
     over_ns: int | None = field(default=None, init=False)
     #: Whether it only waits for the end of the load, so that the load must not wait for it.
@@ -162,6 +166,8 @@ class Fault:
     is_instant = False
     #: Whether it ends a node, which may lose unreplicated writes. It is then injected while writes are being committed.
     is_deadly = False
+    #: Whether it is meant to delay requests, so that slow replies under it are no outage.
+    only_slows = False
     #: Whether its duration counts from the injection, not from when its effect was seen.
     heals_from_injection = False
     #: Whether the processes keep running for a while after the signal. The outage then counts from the signal.

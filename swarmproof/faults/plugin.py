@@ -39,6 +39,8 @@ class Fault:
     is_instant: ClassVar[bool] = False
     #: Whether it ends the nodes' processes. Their exit is then expected, and they are restarted after `heal`.
     is_deadly: ClassVar[bool] = False
+    #: Whether it is meant to delay requests, so that slow replies under it are no outage.
+    only_slows: ClassVar[bool] = False
 
     def inject(self, injection: Injection) -> None:
         """Start the fault on `injection.nodes`, without waiting for its effect. Raise NoEffect if it cannot."""

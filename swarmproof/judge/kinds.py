@@ -122,10 +122,12 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.UNFINISHED_RUN: frozenset({DAMAGED_RECORDS, UNREAD_DATA}),
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),
+    services.BROKEN_VERSION: _OF_OUTAGES | {services.LATE_SERVICE, services.RESTART, services.UNHEALTHY},
     **dict.fromkeys(
         sorted(DEATHS), _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SCRIPT_EXCEPTION, "faults"}
     ),
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
+    services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},
     **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
     "protocol": frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     services.UNREPLACED_CHILD: frozenset({services.CRASHED_CHILD}),

@@ -98,6 +98,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "WORKERS_LAG_S": "load.fleet.load_control.abort_thresholds",
         "MAX_POINTS": "load.fleet.monitoring.live_charts",
     },
+    "judge.checks.availability.faults": {"DEADLY": "records.run.faults"},
     "judge.checks.availability.liveness": {"impacts_in": _ADAPTERS, "NAMES_SHOWN": "compat.aliases.outages"},
     "judge.counterexamples.explain": {
         **_in("judge.counterexamples.sentences", "MAX_VALUE_CHARS shown"),

@@ -59,6 +59,16 @@ def describe_files(member: Member, files: OpenFiles, hit: Sequence[Path] = (), c
     return text
 
 
+def has_changed(folder: Path, since_s: float, output: frozenset[Path]) -> bool:
+    """Whether a file other than `output`, open or not, was written after the wall time `since_s`."""
+    for place, _, names in os.walk(folder.resolve()):
+        for path in {Path(place, name) for name in names} - output:
+            with suppress(OSError):  # it has been deleted
+                if stat.S_ISREG((file := path.lstat()).st_mode) and file.st_mtime > since_s:
+                    return True
+    return False
+
+
 def _some(paths: Sequence[Path], count: int) -> str:
     names = [bytes(path).decode(errors="replace") for path in paths[:_FILES_NAMED]]
     return ", ".join(names) + and_more(count - len(names), before=" ")

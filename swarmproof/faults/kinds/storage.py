@@ -147,6 +147,7 @@ class IoError(_Refusing):
 
 class SlowFsync(_OnDisk):
     name = "slow-fsync"
+    only_slows = True
     summary = "every fsync of the node takes longer"
     recipes = (Recipe("{main} delay=200ms", rank=230),)
     accepts = (DELAY,)

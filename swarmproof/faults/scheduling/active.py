@@ -49,7 +49,7 @@ class ActiveFault:
         say: Callable[[str], None],
     ) -> None:
         self.record = record
-        record.is_deadly = fault.is_deadly
+        record.is_deadly, record.only_slows = fault.is_deadly, fault.only_slows
         settings = (word for toxic in injection.toxics for word in toxic.split())  # as in the plan: up:latency=5ms
         record.toxic_names = [setting.partition("=")[0].rpartition(":")[2] for setting in settings]
         self.choice = injection.choice
@@ -63,7 +63,7 @@ class ActiveFault:
         self._abandoned = threading.Event()
         injection.is_abandoned = self._abandoned.is_set
         injection.wait = self._abandoned.wait
-        self._load_start_ns = load_start_ns
+        self._load_start_ns = injection.load_start_ns = load_start_ns
         self._probe = probe
         self._write_record = write
         self._say = say
@@ -172,11 +172,10 @@ class ActiveFault:
         record.before = cluster_state(self.choice.cluster)
         if self.fault.is_deadly and hides_commits(self.choice.cluster):
             record.before["hides_commits"] = True
-        record.requested_ns = time.monotonic_ns()
-        if self._load_start_ns is not None:
-            record.elapsed_s = round((record.requested_ns - self._load_start_ns) / 1e9, 3)
+        self._date(time.monotonic_ns())
         self._write()  # known before it happens: a harness that dies now leaves a trace
         self.fault.inject(self._injection)
+        self._date(self._injection.postponed_to_ns or record.requested_ns)
         lag_s = max((member.observation_lag_s for member in self.choice.members), default=0.0)
         exit_lag_s = lag_s if self.fault.is_deadly else 0.0
         window_s = self.fault.window_s(self._injection) + exit_lag_s
@@ -210,6 +209,11 @@ class ActiveFault:
         what = record.observed if record.took_effect else record.error
         self._say(f"{self._describe()}: {what}")
         self.effect_seen.set()
+
+    def _date(self, requested_ns: int) -> None:
+        self.record.requested_ns = requested_ns
+        if self._load_start_ns is not None:
+            self.record.elapsed_s = round((requested_ns - self._load_start_ns) / 1e9, 3)
 
     def _observe_outage(self, cluster: ClusterTarget) -> None:
         """Record the seconds from the injection to the next leader, and to the next acknowledged write."""

@@ -46,21 +46,21 @@ class Accounting:
             return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.kind in rule.causes]
         if observation.kind not in (RESTART, UNHEALTHY):
             return case.fault_periods
-        services = self._services_of(subject)
+        services = self.services_of(subject)
         deploys = {one.id: one.deploy for one in case.faults if one.deploy and one.deploy.service in services}
         names = {observation.pod or subject}
         if not any(deploy.leaves_new_running(names, at_ns) for deploy in deploys.values()):
             return case.fault_periods
         return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.id not in deploys]
 
-    def _services_of(self, subject: str) -> set[str]:
+    def services_of(self, subject: str) -> set[str]:
         targets = self._case.info.targets
         return {subject, *(one.name for one in targets if subject in (member.name for member in one.members))}
 
     def _likeliest(self, faults: Sequence[FaultPeriod], subject: str, at_ns: int) -> FaultPeriod:
         """Of the faults whose window has that time: the latest that began before it, preferably on that service."""
         members = (member.name for one in self._case.info.targets if one.name == subject for member in one.members)
-        names = {*self._services_of(subject), *members}
+        names = {*self.services_of(subject), *members}
         on_subject = {FaultPeriod.of(fault) for fault in self._case.faults if names & {*fault.members, fault.target}}
 
         def rank(fault: FaultPeriod) -> tuple[bool, bool, int]:

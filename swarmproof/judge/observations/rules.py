@@ -155,6 +155,18 @@ RULES: Final[dict[str, Rule]] = {
     services.UNRECOVERED: Rule(
         RECOVERY, "One of the four above, not tolerated, outlasted the recovery deadline", INVALID, next_step=READ_LOG
     ),
+    services.LATE_SERVICE: Rule(
+        RECOVERY,
+        "The same, but the service recovered before the load ended",
+        INVALID,
+        next_step="speed up its recovery, or raise `recovery_within_s` in [evidence]",
+    ),
+    services.BROKEN_VERSION: Rule(
+        RECOVERY,
+        "In a new version every request failed, or every one of a name, even if a rollback cured that",
+        INVALID,
+        next_step="look up the errors in the new version's log in nodes/, and fix it before you deploy it",
+    ),
     services.CRASHED_CHILD: Rule(
         RECOVERY, "A long-lived child process of a service crashed", NOTED, True, ("children",)
     ),

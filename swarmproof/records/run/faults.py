@@ -20,14 +20,18 @@ HTTP_PASSED: Final = "http_passed"
 HTTP_UNPARSED_BYTES: Final = "http_unparsed_bytes"
 # The figure of a disk fault: how many files its nodes were writing outside their data folders.
 FILES_ELSEWHERE: Final = "files_elsewhere"
+# The figures of a power cut: how long it waited for a write, and 1 if it discarded no data, for one of two reasons.
+WAITED_S: Final = "waited_s"
+ALL_SYNCED: Final = "all_synced"
+NOTHING_WRITTEN: Final = "nothing_written"
 # The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.
 QUIET_FROM_S: Final = "quiet_from_s"
 QUIET_UNTIL_S: Final = "quiet_until_s"
 #: The kinds that act on connections or packets.
 NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
 #: For stored runs whose records lack these traits.
-OLD_DEADLY_KINDS: Final = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
-_OLD_SLOWING_KINDS: Final = frozenset({"slow-fsync", "cpu-limit"})
+DEADLY: Final = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
+_SLOWING: Final = frozenset({"slow-fsync", "cpu-limit"})
 
 
 @dataclass(slots=True)
@@ -75,11 +79,11 @@ class FaultRecord:
 
     @property
     def ends_nodes(self) -> bool:
-        return self.is_deadly or self.kind in OLD_DEADLY_KINDS
+        return self.is_deadly or self.kind in DEADLY
 
     @property
     def slows(self) -> bool:
-        return self.only_slows or self.kind in _OLD_SLOWING_KINDS
+        return self.only_slows or self.kind in _SLOWING
 
     @property
     def effect(self) -> str:

@@ -27,6 +27,8 @@ OF_CHILDREN: Final = frozenset({CRASHED_CHILD, MISSING_CHILD, UNREPLACED_CHILD, 
 
 # The judge derives these.
 UNRECOVERED: Final = "unrecovered service"
+LATE_SERVICE: Final = "late service"
+BROKEN_VERSION: Final = "broken version"
 FAILED_HEAL: Final = "failed heal"
 LEADER_CHANGE: Final = "leader change"
 

@@ -108,6 +108,10 @@ class Run:
         checks = json.loads(self.directory.file("verdict.json").read_text())["checks"]
         return next(one for one in checks if one["name"] == name)
 
+    @property
+    def main_finding(self) -> str:
+        return json.loads(self.directory.file("verdict.json").read_text())["findings"][0]["kind"]
+
     def files_with(self, text: str) -> list[Path]:
         files = (path for path in (self.folder / "runs").rglob("*") if path.is_file())
         return [path for path in files if text.encode() in path.read_bytes()]

@@ -6,11 +6,12 @@ import tomllib
 
 import pytest
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
+from swarmproof.records.run.service_kinds import BROKEN_VERSION
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.overrides import Overrides
@@ -128,12 +129,11 @@ def test_a_version_that_never_serves_is_unknown_and_the_old_one_goes_on(tmp_path
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        ('env = { VERSION = "no-orders" }\nrollback_after = "2s"', "POST /orders never succeeded"),
         ('env = { VERSION = "3" }\nrollback_after = "60s"', "before the rollback"),
         ('env = { VERSION = "3" }\ninterval = "60s"', "before the turn of app2"),
     ],
 )
-def test_a_deploy_that_is_hidden_by_its_rollback_or_cut_short_is_unknown(tmp_path, fault, words):
+def test_a_deploy_that_is_cut_short_is_unknown(tmp_path, fault, words):
     run = Run(tmp_path, plan(fault, run_time="10s"))
     assert run.code == EXIT_UNKNOWN, run.output
     assert words in run.check("faults")["reason"]
@@ -153,6 +153,17 @@ def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait
     assert rollback.is_complete
     late = {(one.instance, one.version) for one in run.served if one.at_ns > record.healed_ns}
     assert late == {(one.instance, "1") for one in run.served}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("version", "option"), [("no-orders", 'rollback_after = "2s"'), ("failing", 'ready_within = "14s"')]
+)
+def test_a_version_that_only_fails_is_invalid_although_it_was_rolled_back(tmp_path, version, option):
+    run = Run(tmp_path, plan(f'env = {{ VERSION = "{version}" }}\n{option}', kind="restart"))
+    assert {(one.version, one.status) for one in run.served} == {("1", 201), (version, 500)}
+    assert run.served[-1].version == "1"
+    assert (run.code, run.main_finding) == (EXIT_INVALID, BROKEN_VERSION), run.output
 
 
 @pytest.mark.extended

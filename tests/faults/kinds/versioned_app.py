@@ -4,8 +4,8 @@
     versioned_app.py migrate FOLDER add|rename|fail
 
 Version 1 writes the column `title`. Version 2 writes `label`, which a migration must provide. `broken` exits at once,
-`crashing` exits after its tenth order, and `no-orders` refuses every order. Each order is logged in FOLDER/served as
-"MONOTONIC_NS HOST:PORT VERSION STATUS".
+`crashing` exits after its tenth order, `no-orders` fails every order, and `failing` its probes too. Each order is
+logged in FOLDER/served as "MONOTONIC_NS HOST:PORT VERSION STATUS".
 """
 
 import itertools
@@ -47,12 +47,12 @@ def serve(port, folder, version=None):
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
-            self.answer(200)
+            self.answer(500 if version == "failing" else 200)
 
         def do_POST(self):
             try:
                 execute(folder, f"insert into orders ({'label' if version == '2' else 'title'}) values ('x')")
-                status = 500 if version == "no-orders" else 201
+                status = 500 if version in ("no-orders", "failing") else 201
             except sqlite3.Error:
                 status = 500
             note(f"{folder}/served", f"{socket.gethostname()}:{port}", version, status)

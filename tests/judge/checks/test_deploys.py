@@ -8,7 +8,7 @@ from swarmproof.records.measurements.latency_recorder import LatencyRecorder
 from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.observations import Observation, append_observation
-from swarmproof.records.run.service_kinds import EXIT, RESTART, UNHEALTHY
+from swarmproof.records.run.service_kinds import BROKEN_VERSION, EXIT, RESTART, UNHEALTHY
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, Burst, Flow, Listener, Traffic, write_traffic
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.deploys import side_by_side_bands
@@ -109,6 +109,22 @@ def test_the_versions_run_side_by_side_only_until_an_exit(tmp_path):
 )
 def test_an_outage_that_only_the_rollback_ends_is_unknown(tmp_path, trouble, others, verdict):
     assert judge(a_run(tmp_path, canary(), *others, **trouble)).check("faults").verdict == verdict
+
+
+@pytest.mark.sample(2)
+@pytest.mark.parametrize(
+    ("fails", "others", "verdict"),
+    [
+        ([(4.5, 12.5)], [], "invalid"),
+        ([(4.5, 12.5)], [a_fault("kill", "db", 4.5, 12)], "unknown"),
+        ([(1.5, 12.5)], [], "unknown"),  # it began before the deploy
+        ([(4.5, 21)], [], "unknown"),  # the old version takes as long to warm up
+    ],
+)
+def test_a_version_is_broken_if_nothing_else_explains_its_failures(tmp_path, fails, others, verdict):
+    check = judge(a_run(tmp_path, canary(), *others, fails=fails)).check("faults")
+    assert check.verdict == verdict
+    assert [ruling.kind for ruling in check.rulings] == [BROKEN_VERSION] * (verdict == "invalid")
 
 
 def with_traffic(run, times):

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge import UNKNOWN, VALID, judge
-from swarmproof.judge.checks.availability.faults import DEADLY
+from swarmproof.records.run.faults import DEADLY
 from tests.judge.synthetic import MS, fault, simulate, write_run
 
 START_NS = 10**12

@@ -12,10 +12,12 @@ from swarmproof.records.run.service_kinds import (
     CHANGED_WORKLOAD,
     EXIT,
     FAILED_HARNESS,
+    LATE_SERVICE,
     REMOVED_POD,
     RESTART,
     UNHEALTHY,
     UNHEALTHY_AT_END,
+    UNRECOVERED,
 )
 from tests.judge.checks import test_evidence
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
@@ -85,6 +87,19 @@ def test_a_killed_child_must_be_replaced_by_the_deadline(tmp_path, figures, tole
     kill.kind, kill.figures, kill.healed_ns = "kill-child", figures, START + 22 * S
     append_fault(run, kill)
     assert {one.verdict for one in judge(run).checks if one.name == "services"} | {"valid"} == {verdict, "valid"}
+
+
+@pytest.mark.sample(1)
+@pytest.mark.parametrize(
+    ("restarts", "back_off_s", "kind"),
+    [([(4, 19)], 0, LATE_SERVICE), ([(4, 19)], 14, RESTART), ([(4, 19), (20, None)], 0, UNRECOVERED)],
+)
+def test_a_service_is_back_in_time_late_or_never(tmp_path, restarts, back_off_s, kind):
+    run = a_run(tmp_path, absences=[{"service": "worker", "down_ns": START + 4 * S, "back_off_s": back_off_s}])
+    for from_s, to_s in restarts:
+        observe(run, RESTART, from_s, to_s)
+    check = judge(run).check("services")
+    assert (check.rulings[0].kind, check.verdict) == (kind, "valid" if kind == RESTART else "invalid")
 
 
 def add_fault(run, number, kind, chosen, at_s):

@@ -4,7 +4,8 @@ import shutil
 
 import pytest
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.run.service_kinds import BROKEN_VERSION
 from tests.faults.kinds.deploy_runs import APP, LOCUSTFILE, Run, assert_versions_match, parse_served
 from tests.support.processes import wait_until
 from tests.systems.compose.engine import SLOWLY, docker, inventory
@@ -76,6 +77,12 @@ def second_image(python_image):
 def served_in(run):
     lines = run.directory.file("nodes/watcher/log").read_text().splitlines()
     return parse_served("\n".join(line for line in lines if line[:1].isdigit()))
+
+
+def test_a_version_that_only_fails_is_invalid_although_it_was_rolled_back(folder):
+    run = Run(folder, PLAN.format(run_time="200s", fault='env = { VERSION = "failing" }\nrollback_after = "3s"'))
+    assert {(one.version, one.status) for one in served_in(run)} == {("1", 201), ("failing", 500)}
+    assert (run.code, run.main_finding) == (EXIT_INVALID, BROKEN_VERSION), run.output
 
 
 def test_a_new_image_with_a_migration_then_other_faults_and_a_rollback(second_image, folder):

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.service_kinds import BROKEN_VERSION
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.kubernetes.deploys import templates
 from swarmproof.systems.kubernetes.leftovers import Cleaner
@@ -142,6 +143,15 @@ def test_a_pod_that_exits_after_it_was_ready_is_rolled_back_at_once(namespace, f
     assert all(words in record.error for words in ("was rolled back", "code 3")), run.output
     assert run.check("services")["verdict"] == "unknown", run.output
     assert parse_served((folder / "served").read_text())[-1].version == "1"
+
+
+@pytest.mark.parametrize(("version", "status", "code"), [("no-orders", 500, EXIT_INVALID), ("3", 201, EXIT_VALID)])
+def test_a_rollback_does_not_hide_a_version_that_only_fails(namespace, folder, version, status, code):
+    install(namespace, replicas=1)
+    run = Run(folder, plan(namespace, f'env = {{ VERSION = "{version}" }}\nrollback_after = "4s"', "150s"))
+    served = parse_served((folder / "served").read_text())
+    assert {(one.version, one.status) for one in served} == {("1", 201), (version, status)}
+    assert (run.code, run.main_finding == BROKEN_VERSION) == (code, code == EXIT_INVALID), run.output
 
 
 COLLEAGUES_LABEL = ["--patch", json.dumps({"spec": {"template": {"metadata": {"labels": {"team": "pay"}}}}})]

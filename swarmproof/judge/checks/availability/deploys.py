@@ -1,22 +1,32 @@
-"""Whether a deploy tested its new version: it must have been completed, and requests must have succeeded after it."""
+"""Whether the new version of a deploy is broken, was tested, or neither."""
 
 import math
 from typing import Final, NamedTuple
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.targets import shared_targets
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rules import NO_RECOVERY
 from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.traffic.reach import Reach, Reached
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.deploys import MIGRATION, Deploy, Period
+from swarmproof.records.run.deploys import MIGRATION, ROLLOUT, Deploy, Period
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.service_kinds import BROKEN_VERSION
 
 #: With less, few requests can have met both versions.
 _BRIEF_OVERLAP_NS: Final = NS_PER_S
 #: A version must have had an outage for so many whole seconds before it was replaced, which causes outages too.
 _LAST_SECONDS: Final = 2
+#: A version is not blamed for failures in a row that were likelier than this before it.
+_CHANCE: Final = 0.001
+_LONGER: Final = "give the new version more load: raise `rollback_after`, the run time or the users"
+_COMPLETE: Final = "make sure that the migration and the new version run, and that the load outlasts the deploy"
+_ROUTE: Final = "send more load to the new instances, by an address that leads only to this service"
 _ONLY_IDLE: Final = "its traffic could not be told from idle traffic, such as health checks"
 
 
@@ -26,6 +36,7 @@ class Coverage(NamedTuple):
     gap: str = ""
     not_checked: tuple[str, ...] = ()
     succeeded: int = 0
+    failure: Observation | None = None
 
 
 def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
@@ -33,34 +44,102 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     deploy = fault.deploy
     if deploy is None or not fault.took_effect or not (deploy.changes or deploy.phase(MIGRATION)):
         return None
-    if fault.error:
-        return Coverage(f"is a deploy that was not completed: {fault.error_line}")
     latency = case.latency or LatencyStore()
     load_end_ns = case.info.load.end_ns or latency.end_ns or 0
     end_ns = deploy.end_ns([one.deploy for one in case.faults], load_end_ns)
     period = deploy.rolled_out(end_ns)
+    if deploy.changes and (failure := _failure(case, latency, fault, deploy, end_ns)):
+        return Coverage(succeeded=_successes(case, latency, period) if period else 0, failure=failure)
+    if fault.error:
+        return _gap(f"is a deploy that was not completed: {fault.error_line}", _COMPLETE)
     if period is None or not _seconds_in(period):
-        return Coverage("did not test the new version: less than a whole second of load followed the rollout")
+        return _gap("did not test the new version: less than a whole second of load followed the rollout")
     if not (succeeded := _successes(case, latency, period)):
-        return Coverage("did not test the new version: no request succeeded after the rollout")
+        return _gap("did not test the new version: no request succeeded after the rollout")
     if period[1] < load_end_ns and (broken := _broken_names(latency, fault, period)):
-        return Coverage(f"deployed a version in which {name_some(broken)} never succeeded")
+        return _gap(f"deployed a version in which {name_some(broken)} never succeeded")
     if period[1] < load_end_ns and (down := _names_down_at_end(case, latency, fault, period)):
-        return Coverage(f"deployed a version in which {name_some(down)} had an outage until its end")
+        return _gap(f"deployed a version in which {name_some(down)} had an outage until its end")
     # Connections that move to the other pods during the rollout stay there.
     if deploy.changes and (why := shared_targets(case).get(deploy.service)):
-        return Coverage(f"may not have tested the new version: {why}")
+        return _gap(f"may not have tested the new version: {why}", _ROUTE)
     level, is_certain = _traffic_of_new(case, fault, deploy, end_ns) if deploy.changes else (Reached.YES, True)
     if is_certain and level == Reached.NO:
-        return Coverage("did not test the new version: it received no traffic")
+        return _gap("did not test the new version: it received no traffic", _ROUTE)
     if is_certain and level == Reached.PERHAPS:
-        return Coverage(f"may not have tested the new version: {_ONLY_IDLE}")
+        return _gap(f"may not have tested the new version: {_ONLY_IDLE}", _ROUTE)
     limits = [] if level == Reached.YES else _doubts(case, fault, deploy, period, level)
     overlap_ns = sum(end - begin for begin, end in deploy.side_by_side(end_ns))
     is_rolling = deploy.changes and fault.kind != "restart" and len(deploy.running_at(period[0])) > 1
     if is_rolling and overlap_ns < _BRIEF_OVERLAP_NS:
         limits.append(f"both versions of {deploy.service} side by side for over {overlap_ns / NS_PER_S:.2f} s")
     return Coverage("", tuple(limits), succeeded)
+
+
+def _gap(text: str, next_step: str = _LONGER) -> Coverage:
+    return Coverage(Advised(text, next_step, in_full=text))
+
+
+def _failure(case: Case, latency: LatencyStore, fault: FaultRecord, deploy: Deploy, end_ns: int) -> Observation | None:
+    """Blame the new version if all requests, or all of a name, failed in it and nothing else explains that."""
+    if not (period := deploy.rolled_out(end_ns) or _failed_rollout(deploy, end_ns)) or _is_excused(case, fault, period):
+        return None
+    seconds, accounting = _seconds_in(period), Accounting(case)
+    # Any version may need a while after a restart. The next one, usually the old one, shows how long.
+    heals = (other.healed_ns or 0 for other in case.faults if other.deploy and other.deploy.service == deploy.service)
+    next_s = min((math.ceil(at_ns / NS_PER_S) for at_ns in heals if at_ns > period[1]), default=0)
+
+    def failures(name: str | None) -> int:
+        ok, failed = _counts(latency, name, seconds.start, seconds.stop)
+        ok_before, failed_before = _counts(latency, name, None, fault.requested_ns // NS_PER_S)
+        is_chance = ((failed_before + 1) / (ok_before + failed_before + 1)) ** failed > _CHANCE
+        if ok or failed < MIN_FAILURES or is_chance or accounting.explanation(Observation(NO_RECOVERY, name or "", "")):
+            return 0
+        ok_next, failed_next = _counts(latency, name, next_s, next_s + len(seconds))
+        is_cured = ok_next > failed_next and not fault.error
+        late = (second for second in seconds if second - seconds.start >= bound_s)
+        return failed if is_cured or _counts(latency, name, next(late, seconds.stop), seconds.stop)[1] else 0
+
+    bound_s, names = case.recovery_bound_s, latency.operations()
+    is_tolerated = any(accounting.explanation(Observation(NO_RECOVERY, name, "")) for name in names)
+    count, what = 0 if is_tolerated or _successes(case, latency, period) else failures(None), "request"
+    if not count and next_s:  # otherwise liveness decides on each name
+        broken = {name: failed for name in names if (failed := failures(name))}
+        count, what = sum(broken.values()), f"request of {name_some(list(broken))}"
+    text = f"the new version of {deploy.service} failed every {what}, {count:,} in a row"
+    text += ", until it was replaced" if next_s else ""
+    return Observation(BROKEN_VERSION, deploy.service, text, *period) if count else None
+
+
+def _failed_rollout(deploy: Deploy, end_ns: int) -> Period | None:
+    """From the exit of the last old instance until the deploy gave up on the new ones."""
+    if (rollout := deploy.phase(ROLLOUT)) is None or rollout.to_ns is None or rollout.is_complete:
+        return None
+    old = (run for run in deploy.instances if not run.is_new and run.from_ns < rollout.to_ns)
+    from_ns, to_ns = max((run.to_ns or end_ns for run in old), default=end_ns), min(rollout.to_ns, end_ns)
+    return (from_ns, to_ns) if from_ns < to_ns else None
+
+
+def _is_excused(case: Case, fault: FaultRecord, period: Period) -> bool:
+    """Whether another fault, an outage from before the deploy or the script may have caused the failures."""
+    others = (other for other in case.faults if other is not fault and other.took_effect)
+    if any(
+        other.requested_ns < period[1] - NS_PER_S and (other.healed_ns or math.inf) > fault.requested_ns
+        for other in others
+    ):
+        return True
+    begin_s = fault.requested_ns / NS_PER_S
+    outages = (outage for impact in case.impacts if impact.fault is fault for outage in impact.outages.values())
+    return any(outage.script_cause for outage in outages) or any(
+        not incident.is_doubtful and incident.first_s + 1 < begin_s < incident.last_s
+        for incident in case.outages.incidents
+    )
+
+
+def _counts(latency: LatencyStore, name: str | None, first: int | None, stop: int) -> tuple[int, int]:
+    """The successes and the failures."""
+    ok, failed, unknown, _ = latency.outcomes(name, first, stop)
+    return ok, failed + unknown
 
 
 def _seconds_in(period: Period) -> range:
@@ -80,8 +159,8 @@ def _broken_names(latency: LatencyStore, fault: FaultRecord, period: Period) -> 
     """The names that worked before and only failed in the new version. The next version makes them recover."""
     seconds, broken = _seconds_in(period), []
     for name in latency.operations():
-        ok, failed, unknown, _ = latency.outcomes(name, seconds.start, seconds.stop)
-        if not ok and failed + unknown >= MIN_FAILURES:
+        ok, failed = _counts(latency, name, seconds.start, seconds.stop)
+        if not ok and failed >= MIN_FAILURES:
             broken += [name] if latency.outcomes(name, None, fault.requested_ns // NS_PER_S)[0] else []
     return broken
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.advice import Advised, joined, prefixed
 from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
@@ -20,10 +21,14 @@ from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.faults import (
+    ALL_SYNCED,
     FILES_ELSEWHERE,
     HTTP_REPLACED,
     HTTP_UNPARSED_BYTES,
     HTTP_UNSAFE,
+    NOTHING_WRITTEN,
+    WAITED_S,
+    FaultPeriod,
     FaultRecord,
 )
 from swarmproof.records.run.observations import Observation
@@ -47,9 +52,6 @@ _PACE_WITHIN_S = 120
 #: What is missing is told for so many faults; the evidence has all.
 GAPS_SHOWN = 3
 
-#: The kinds that end a node, for stored runs whose fault records lack `is_deadly`.
-DEADLY = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
-
 
 def check(case: Case) -> Check:
     info, faults = case.info, case.faults
@@ -65,7 +67,7 @@ def check(case: Case) -> Check:
         reason = "the run was stopped before any fault" if skipped else "no faults were planned"
         return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
     gaps: list[str] = []
-    unhealed: list[Observation] = []
+    observed: list[Observation] = []
     details: list[dict[str, Any]] = []
     effective = sum(fault.took_effect for fault in faults)
     for fault in faults:
@@ -73,13 +75,17 @@ def check(case: Case) -> Check:
         if deploy := coverage_of(case, fault):
             gap, skipped = deploy.gap or gap, skipped + deploy.not_checked
             detail["succeeded_after_rollout"] = deploy.succeeded
+            observed += [deploy.failure] if deploy.failure else []
+        if fault.took_effect:
+            deadline = case.deadlines[FaultPeriod.of(fault)]
+            detail |= {"deadline_s": deadline.within_s, "deadline_reason": deadline.reason}
         details.append(detail)
         if gap:
-            gaps.append(f"{_title(case, fault)} {gap}")
+            gaps.append(prefixed(f"{_title(case, fault)} ", gap))
         if fault.took_effect and fault.error:  # the system that was judged was not whole
             detail |= {"error": fault.error, "ended_early": fault.ended_early}
             text = f"{_title(case, fault)} was not healed as planned: {fault.error_line}"
-            unhealed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
+            observed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
         if fault.figures.get(HTTP_REPLACED) and fault.figures.get(HTTP_UNSAFE) == 0:
@@ -87,12 +93,16 @@ def check(case: Case) -> Check:
         if age_ms := detail.get("newest_write_age_ms"):
             age = lasting(age_ms * 1_000_000)
             skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)
+        if fault.figures.get(ALL_SYNCED):
+            skipped += (f"a write in progress in {_title(case, fault)}: all had been synced",)
         if detail.get("messages_at_risk") == 0:
             skipped += (f"the loss of messages in {_title(case, fault)}: every queue was empty",)
     if not gaps and _only_empty_queues_were_hit(case, details):
-        gaps.append("every queue was empty at each kill, so no message was at risk; send more than is received")
+        text = "every queue was empty at each kill, so no message was at risk"
+        gaps.append(Advised(text, "send more than is received"))
     if planned > len(case.faults):
-        gaps.append(f"only {len(case.faults)} of {planned} planned faults were injected")
+        text = f"only {len(case.faults)} of {planned} planned faults were injected"
+        gaps.append(Advised(text, "raise the run time, or leave it out", in_full=text))
     evidence: dict[str, Any] = {
         "planned": max(planned, len(faults)),
         "recorded": len(faults),
@@ -105,11 +115,12 @@ def check(case: Case) -> Check:
     skipped += (f"the effect of {plural(unseen, 'command fault')} without a check",) if unseen else ()
     verdict, reason = VALID, f"{effective} of {len(faults)} faults took effect{words}"
     if gaps:
-        verdict, reason, evidence["gaps"] = UNKNOWN, some_clauses(gaps, GAPS_SHOWN), gaps
+        verdict, first, evidence["gaps"] = UNKNOWN, joined(gaps), gaps
+        reason = Advised(first.sentence, first.next_step, in_full=some_clauses(gaps, GAPS_SHOWN))
     nodes = tuple(sorted({name for fault in faults for name in fault.members}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)
-    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(unhealed))
+    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(observed))
 
 
 def _only_empty_queues_were_hit(case: Case, details: list[dict[str, Any]]) -> bool:
@@ -154,18 +165,25 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         "observed": fault.observed,
     }
     if not fault.took_effect:
-        return f"did not take effect{': ' + fault.error_line if fault.error else ''}", detail
+        text = f"did not take effect{': ' + fault.error_line if fault.error else ''}"
+        advice = "remove that obstacle, or change the fault's target, options or time so that it meets the load"
+        return Advised(text, advice, in_full=text), detail
     if fault.figures.get(FILES_ELSEWHERE):
         advice = "keep such files in the data folder, or log to standard output"
-        return f"did not reach all files ({fault.observed}); {advice}", detail
+        return Advised(f"did not reach all files ({fault.observed})", advice), detail
+    if fault.figures.get(NOTHING_WRITTEN):
+        advice = "keep the data in {data} or name its folder with `data`, and add a task that writes"
+        return Advised("had nothing to discard: no data was being written to that disk", advice), detail
     if case.clients.misses(fault):
         detail["succeeded_before"] = 0
-        return "was injected without load: neither the users nor another target use that cluster", detail
-    succeeded = _successes_before(case, fault.requested_ns) or _successes_of_slow_users(case, fault.requested_ns)
+        text = "was injected without load: neither the users nor another target use that cluster"
+        return Advised(text, "aim the fault at the cluster that the load uses", in_full=text), detail
+    due_ns = _due_ns(fault)
+    succeeded = _successes_before(case, due_ns) or _successes_of_slow_users(case, due_ns)
     detail["succeeded_before"] = succeeded
     if not succeeded:
         return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
-    if (fault.is_deadly or fault.kind in DEADLY) and _hits_recorded_users(case, fault):
+    if fault.ends_nodes and _hits_recorded_users(case, fault):
         within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
         at_risk, read_back = _writes_at_risk(case, fault, within_ms)
         is_pace_allowed = case.required("writes_before_kill", 0) < 1  # a stated number keeps its window
@@ -181,11 +199,14 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
             why = f"had too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
             return why, detail
         if read_back < at_risk:
-            return (
-                f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards",
-                detail,
-            )
+            text = f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards"
+            return Advised(text, "see in the run's logs why the final reads failed", in_full=text), detail
     return "", detail
+
+
+def _due_ns(fault: FaultRecord) -> int:
+    """The time that a power cut has spent waiting for the next write does not show a lack of load."""
+    return fault.requested_ns - int((fault.figures.get(WAITED_S) or 0) * NS_PER_S)
 
 
 def _successes_before(case: Case, at_ns: int) -> int:
@@ -247,7 +268,7 @@ def _writes_at_risk(case: Case, fault: FaultRecord, within_ms: int) -> tuple[int
     """Writes acknowledged just before a kill, and how many of their keys were read afterwards."""
     history = case.history
     moment = moment_of(fault)
-    since = fault.requested_ns - within_ms * 1_000_000
+    since = _due_ns(fault) - within_ms * 1_000_000
     rows = np.flatnonzero(history.is_acknowledged_write & (history.ret >= since) & (history.ret <= moment))
     reads = np.flatnonzero(history.is_read & (history.call > moment))
     read_back = np.isin(history.key[rows], history.key[reads])

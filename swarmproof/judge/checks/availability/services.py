@@ -3,11 +3,13 @@
 The supervisor records exits, restarts and failed health checks. Those that outlast a deadline become violations here.
 """
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, replace
 from itertools import pairwise
 from typing import Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.observations.accounting import Accounting
@@ -20,6 +22,7 @@ from swarmproof.records.run.service_kinds import (
     EXIT,
     FAILED_HARNESS,
     KUBERNETES_WARNING,
+    LATE_SERVICE,
     LEADER_CHANGE,
     OF_CHILDREN,
     REMOVED_POD,
@@ -34,6 +37,8 @@ from swarmproof.records.run.service_kinds import (
 
 NAME: Final = "services"
 
+#: A suggested deadline is so many times the recovery, which varies between runs.
+_MARGIN: Final = 1.5
 #: These do not show that a service was down, so no deadline applies.
 _WITHOUT_DEADLINE: Final = frozenset({*OF_CHILDREN, CHANGED_WORKLOAD, REMOVED_POD, SCALED_WORKLOAD, KUBERNETES_WARNING})
 #: The kinds of `Case.observations` that this check accounts for.
@@ -56,7 +61,7 @@ def check(case: Case) -> Check | None:
     found = [_as_tolerated(case, accounting, one) for one in found]
     found += _deaths_without_observation(case, found)
     if all(one.kind != FAILED_HARNESS for one in found):  # otherwise the services may not be to blame
-        found = [_with_deadline(case, accounting, one) for one in found]
+        found = [_with_deadline(case, accounting, one, found) for one in found]
     found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
     if not found:
         return None
@@ -103,7 +108,9 @@ def _deaths_without_observation(case: Case, found: Sequence[Observation]) -> lis
     return [Observation(EXIT, name, in_one_line(death)) for name, death in deaths if name not in known]
 
 
-def _with_deadline(case: Case, accounting: Accounting, observation: Observation) -> Observation:
+def _with_deadline(
+    case: Case, accounting: Accounting, observation: Observation, found: Sequence[Observation]
+) -> Observation:
     """Return the observation, as a violation if the service was down or unhealthy beyond a deadline."""
     from_ns, load_end_ns = observation.from_ns, case.info.load.end_ns
     if from_ns is None or load_end_ns is None or accounting.explanation(observation):
@@ -113,23 +120,41 @@ def _with_deadline(case: Case, accounting: Accounting, observation: Observation)
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
     within_s, windows = case.recovery_bound_s, accounting.windows
     # What was broken before a fault is not that fault's doing.
-    missed = [title for begin, end, title in windows if begin <= from_ns <= end < to_ns]
+    missed = [end for begin, end, _ in windows if begin <= from_ns <= end < to_ns]
     if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:
-        missed.append(windows[-1][2])  # a probe at the end cannot tell since when
+        missed.append(windows[-1][1])  # a probe at the end cannot tell since when
     is_lasting = observation.kind in (UNHEALTHY, UNHEALTHY_AT_END) and to_ns - from_ns > within_s * NS_PER_S
     is_in_fault = any(begin <= from_ns <= end for begin, end, _ in windows)
     if missed:
-        what = f"had not recovered {within_s:g} s after the fault {missed[0]}"
+        fault, deadline = next(entry for entry in case.deadlines.items() if entry[1].at_ns == missed[0])
+        since_ns, since, within_s = deadline.healed_ns, f"the heal of {fault.title}", deadline.within_s
     elif is_lasting and not is_in_fault:
-        what = f"did not recover within {within_s:g} s"
+        since_ns, since = from_ns, "it became unhealthy"
     elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
         return _BeforeDeadline.of(observation)
     elif observation.kind == RESTART and not is_in_fault:
-        hint = f"outside the faults, which restarts{{{observation.subject}}} in `tolerate` would allow"
-        return replace(observation, text=f"{observation.text} {hint}")
+        step = f"see in its log why it exited, or add --tolerate 'restarts{{{observation.subject}}}'"
+        return replace(observation, text=Advised(f"{observation.text} outside the faults", step))
     else:
         return observation
-    return replace(observation, kind=UNRECOVERED, text=f"{observation.subject} {what}: {observation.text}")
+    back_ns = min(_recovered_ns(case, accounting, observation, found), load_end_ns)
+    after_s = (back_ns - since_ns) / NS_PER_S
+    kind, what, step = UNRECOVERED, f"never recovered in the {after_s:.1f} s of load after {since}", ""
+    if back_ns < load_end_ns:
+        kind, what = LATE_SERVICE, f"recovered {after_s:.1f} s after {since}, past the deadline of {within_s:g} s"
+        step = f"speed up its recovery, or set recovery_within_s = {math.ceil(_MARGIN * after_s)} in [evidence]"
+    return replace(observation, kind=kind, text=f"{observation.subject} {what}: {observation.text}", next_step=step)
+
+
+def _recovered_ns(case: Case, accounting: Accounting, first: Observation, found: Sequence[Observation]) -> float:
+    """When the trouble of a service ended, with all that followed before it had stayed up; infinite if it did not."""
+    names, until_ns = accounting.services_of(first.subject), float(first.to_ns or first.from_ns or 0)
+    stable_ns = case.recovery_bound_s * NS_PER_S
+    troubles = (other for other in found if other.subject in names and other.kind not in _WITHOUT_DEADLINE)
+    for trouble in sorted(troubles, key=lambda other: other.from_ns or 0):
+        if (trouble.from_ns or math.inf) <= until_ns + stable_ns:
+            until_ns = max(until_ns, trouble.to_ns or math.inf)
+    return until_ns
 
 
 def _leader_changes(case: Case) -> Iterator[Observation]:
