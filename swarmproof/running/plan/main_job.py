@@ -64,8 +64,10 @@ def plan_text(job: Job) -> str:
         "run_time": job.run_time_s and f"{job.run_time_s}s",
         "workers": job.processes,
     }
+    # For the Partition button. The proxy needs no privileges, but it costs time, so a headless job has none.
+    links = {"raft": "peers"} if job.web else {}
     tables = [
-        *(_table("[[target]]", {"kind": kind}) for kind in kinds),
+        *(_table("[[target]]", {"kind": kind, "links": links.get(kind)}) for kind in kinds),
         _table("[load]", load),
         _table("[load.options]", {option: job.hosts.get(option, "") for option in TARGET_OF_OPTION}),
         *(_table("[[fault]]", fault) for fault in faults),
