@@ -66,7 +66,7 @@ def live(address: str) -> dict[str, Any]:
 
 
 def wait_for_load(address: str, until_s: float) -> None:
-    wait_until(lambda: live(address)["now"] >= until_s, f"{until_s} s of load", 120.0)
+    wait_until(lambda: live(address)["now"] >= until_s, f"{until_s} s of load", 120.0, poll_s=1.0)
 
 
 def strike(page: Page, button: str, said: str) -> None:
@@ -87,6 +87,8 @@ def picture(page: Page, name: str) -> None:
 def tell(page: Page, address: str) -> None:
     """One test from the form to its report, with a picture wherever there is something to see."""
     page.goto(address)
+    page.get_by_label("Thresholds").fill("recovery < 10s; fail_ratio < 0.05")
+    picture(page, "start-form")
     page.get_by_role("button", name="Start").click()
     page.get_by_role("link", name="Live page").click()
     wait_for_load(address, 8)
@@ -96,19 +98,12 @@ def tell(page: Page, address: str) -> None:
     wait_for_load(address, 30)
     page.get_by_role("status").evaluate("node => node.textContent = ''")
     picture(page, "live-light")
+    wait_for_load(address, 45)
+    page.get_by_role("button", name="Stop").click()
     page.get_by_role("button", name="Dark").click()
-    time.sleep(1.0)
+    expect(page.get_by_role("button", name="Run again")).to_be_enabled(timeout=120_000)
     picture(page, "live-dark")
     page.get_by_role("button", name="Dark").click()
-    page.get_by_role("link", name="Locust").click()
-    page.set_viewport_size({"width": 1440, "height": 700})
-    for tab in ("Percentiles", "Faults"):
-        page.get_by_role("tab", name=tab).click()
-        expect(page.get_by_role("cell").first).to_be_visible()
-        time.sleep(1.0)  # the line under the tab is still on its way
-        picture(page, f"tab-{tab.lower()}")
-    page.get_by_role("button", name="Stop").click()
-    wait_until(lambda: live(address)["report"], "the report", 120.0)
     page.set_viewport_size({"width": 1280, "height": 1400})
     page.goto(f"{address}/swarmproof/report")
     page.wait_for_load_state("networkidle")
@@ -148,7 +143,7 @@ def live_pictures() -> None:
     with tempfile.TemporaryDirectory(prefix="screenshots-") as name:
         folder = Path(name)
         (folder / "pictures.toml").write_text(PLAN)
-        with chromium(folder / "profile", viewport={"width": 1280, "height": 1110}) as browser:
+        with chromium(folder / "profile", viewport={"width": 1366, "height": 800}) as browser:
             command = Command("run", "pictures.toml", "--web", directory=folder)
             try:
                 match = re.search(r"http://\S+(?=;)", command.read_until("web UI at "))

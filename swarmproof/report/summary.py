@@ -27,7 +27,14 @@ from swarmproof.report.topics.losses import kept_text, losses_by_check
 from swarmproof.report.topics.recovery import fault_story, injected, recovery_text
 from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
 
-_LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
+LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
+QUESTIONS: Final = {
+    REPLIES: "Were the replies right?",
+    DATA: "Was the data kept?",
+    RECOVERY: "Did it recover?",
+    LIMITS: "Were the limits met?",
+    TEST: "Was the test sound?",
+}
 #: A row names so many ledgers or limits.
 _NAMED: Final = 2
 
@@ -69,7 +76,7 @@ def summary_of(contents: Contents) -> Summary:
 
 def _without_verdict(contents: Contents, result: Result) -> Summary:
     texts = dict.fromkeys(Question, "not checked") | {REPLIES: clients_text(contents, Value.NOT_ASKED)}
-    rows = tuple(Row(_LABELS[question], question, Value.UNKNOWN, text) for question, text in texts.items())
+    rows = tuple(Row(LABELS[question], question, Value.UNKNOWN, text) for question, text in texts.items())
     reason = next(iter(contents.notes), "verdict.json has no verdict")
     remarks = tuple(remark for remark in remarks_of(contents, result) if remark.text != reason)
     return Summary(result.headline, result.colour, reason, rows, (f"swarmproof check {contents.run.path}",), remarks)
@@ -88,7 +95,7 @@ class _Writer:
         reason = self._why_valid() if result.exit_code == EXIT_VALID else self._state(decision.problems[0])
         texts = self._clients(), self._lost(), self._recovery(), self._limits(), self._test()
         rows = tuple(
-            Row(_LABELS[question], question, self._answers[question].value, redact(text))
+            Row(LABELS[question], question, self._answers[question].value, redact(text))
             for question, text in zip(Question, texts, strict=True)
         )
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]

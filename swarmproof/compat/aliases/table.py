@@ -94,6 +94,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.fleet.monitoring.metrics": {"MetricsDoor": ":MetricsServer"},
     "load.fleet.processes.base": _in("load.fleet.distributed.record_transfer", "HELLO REPORT_KEY RESEND"),
     "load.fleet.monitoring.live_run": {"Second": "compat.aliases.outages"},
+    "load.fleet.recording.redacted_output": {"StartForm": "load.fleet.web.form_values:StartForm"},
     "load.fleet.web.view": {
         "WORKERS_LAG_S": "load.fleet.load_control.abort_thresholds",
         "MAX_POINTS": "load.fleet.monitoring.live_charts",

@@ -113,6 +113,7 @@ heal = "true -H 'X-Api-Key: Canary7heal'"
 PAGES = (
     *("", "stats/requests", "stats/requests/csv", "stats/failures/csv", "stats/report", "exceptions", "exceptions/csv"),
     *("logs", "tasks", "metrics", "swarmproof/live", "swarmproof/percentiles.csv", "swarmproof/report"),
+    "swarmproof/form",
 )
 
 

@@ -19,6 +19,7 @@ from swarmproof.records.measurements.violations import Violation, read_violation
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
+from swarmproof.records.run.phases import CurrentPhase
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run.resources import ResourceReader, ServiceUsage
 from swarmproof.records.run.run_info import RunInfo
@@ -31,6 +32,8 @@ from swarmproof.records.run_directory import (
     VERDICT_JSON,
     RunDirectory,
 )
+from swarmproof.report import summary
+from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.topics.failures import Failure, errors_of, failures_of
 from swarmproof.report.topics.table import names_with_total
@@ -90,6 +93,7 @@ class Live:
         self._charts: LiveCharts | None = None
         self._progress: tuple[Path, ProgressReader, list[dict[str, Any]]] | None = None
         self._files = RunFiles()
+        self._summaries = RunFiles()
         self._resources: tuple[Path, ResourceReader] | None = None
 
     # -- which run ---------------------------------------------------------------------------------------------
@@ -263,6 +267,16 @@ class Live:
         """verdict.json; {} before the run has been judged."""
         return self._files.json(self.run, VERDICT_JSON) if self.run else {}
 
+    def answers(self) -> summary.Summary | None:
+        """The summary that the console prints; None before the run has been judged."""
+        return self._summaries.read(self.run, "*.json", self._summarize) if self.run and self.verdict() else None
+
+    def _summarize(self, run: RunDirectory) -> summary.Summary:
+        """Use the histograms in memory: reading those of a long run again would block this process."""
+        contents = Contents(run, self.facts(), self.verdict(), faults=self.faults(), latency=self.store.measured())
+        contents.violations = dict(self.violations()[0])
+        return summary.summary_of(contents)
+
     # -- the supervisor -----------------------------------------------------------------------------------------
 
     @property
@@ -283,6 +297,11 @@ class Live:
             except (ControlError, OSError) as error:
                 self._status = Status(None, f"the supervisor is not responding: {error}")
         return self._status
+
+    def phase(self) -> str:
+        """Describe the phase of the running load and what it waits for; "" without a load or a supervisor."""
+        phase = mapping(self.status().reply).get("phase") if self.is_loading else None
+        return CurrentPhase.from_json(phase).describe() if phase else ""
 
     def command(self, request: dict[str, Any]) -> Reply:
         """Send a request to the supervisor and return its reply. Raises ControlError with a message for the user."""

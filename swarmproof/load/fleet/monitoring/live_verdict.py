@@ -16,6 +16,7 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
+from swarmproof.report.summary import Summary
 
 #: What a run can be called that has no verdict.
 NO_RUN: Final = "no run yet"
@@ -56,9 +57,8 @@ def standing(live: Live) -> Standing:
     """The verdict of the run when there is one, else what can be said so far."""
     if live.run is None:
         return Standing(NO_RUN, why_no_run(live))
-    judged = live.verdict()
-    if judged:
-        return _judged(judged, live.info().harness_problems)
+    if summary := live.answers():
+        return _judged(summary, live.verdict(), live.info().harness_problems)
     checks = list(_checks_so_far(live))
     broken = any(says == INVALID for _, says, _ in checks)
     if live.is_loading and broken:
@@ -83,7 +83,7 @@ def why_no_run(live: Live) -> str:
     return "a plain load test is not recorded; give it a threshold, or start Locust with --run-dir"
 
 
-def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
+def _judged(summary: Summary, verdict: dict[str, Any], problems: Sequence[str]) -> Standing:
     checks: list[tuple[str, str, str]] = []
     example = None
     for check in objects(verdict.get("checks")):
@@ -95,7 +95,7 @@ def _judged(verdict: dict[str, Any], problems: Sequence[str] = ()) -> Standing:
     checks += [("observed", "note", text) for text in result.observed]
     checks += [("left behind", "note", text) for text in result.left_behind]
     checks += [("not checked", "note", text) for text in result.not_checked]
-    return Standing(result.headline.lower(), result.reason, checks, example, result.colour)
+    return Standing(summary.headline.lower(), summary.reason, checks, example, summary.colour)
 
 
 def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:

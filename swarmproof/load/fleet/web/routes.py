@@ -8,19 +8,23 @@ import io
 import logging
 import time
 from collections.abc import Callable
-from importlib import resources
+from importlib import import_module, resources
 from typing import Any, Final
 
 from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
+from locust.html import DEFAULT_BUILD_PATH
 
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import NO_RUN, standing
 from swarmproof.load.fleet.web import login
+from swarmproof.load.fleet.web.form_fields import describe_form
+from swarmproof.load.fleet.web.form_values import StartForm
 from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.own_options import is_planned
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
@@ -35,7 +39,12 @@ OWN_HEADER: Final = "X-Swarmproof"
 
 ASSETS: Final = {
     "page.css": "text/css",
+    "page.locust.css": "text/css",
     "page.js": "text/javascript",
+    "page.actions.js": "text/javascript",
+    "page.charts.js": "text/javascript",
+    "page.elements.js": "text/javascript",
+    "page.form.js": "text/javascript",
     "page.link.js": "text/javascript",
     "page.services.js": "text/javascript",
 }
@@ -50,18 +59,13 @@ _POLICY: Final = (
     "base-uri 'none'; form-action 'none'; frame-ancestors 'self'"
 )
 
-#: In Locust's page: beside the tabs where there is room, else where it hides little.
-_LINK: Final = (
-    "<style>#swarmproof-link{position:absolute;right:16px;top:70px;z-index:1200;padding:7px 14px;border-radius:20px;"
-    "background:#475569;color:#fff;font:500 15px/1.2 Roboto,Helvetica,Arial,sans-serif;text-decoration:none}"
-    "#swarmproof-link.good{background:#15803d}#swarmproof-link.bad{background:#b91c1c}"
-    "#swarmproof-link.doubtful{background:#a16207}"
-    "#swarmproof-link:focus-visible{outline:3px solid #1d4ed8;outline-offset:2px}"
-    "@media(max-width:1399px){#swarmproof-link{position:fixed;top:auto;bottom:8px;left:16px;right:auto}}</style>"
-    '<a href="./swarmproof" id="swarmproof-link">Live page</a>'
-    '<script src="./swarmproof/asset/page.link.js" defer></script>'
+#: Added to Locust's page. The scripts are not deferred, so that they run before Locust's.
+_BAR: Final = (
+    '<link rel="stylesheet" href="./swarmproof/asset/page.locust.css">'
+    '<div id="swarmproof-bar"><a href="./swarmproof" id="swarmproof-link">Live page</a><span></span></div>'
+    '<script src="./swarmproof/asset/page.link.js"></script>'
 )
-
+_FORM: Final = '<script src="./swarmproof/asset/page.form.js"></script>'
 
 #: Two people who press at once: the second is told what the first did.
 _one_at_a_time = BoundedSemaphore()
@@ -88,12 +92,15 @@ def attach(environment: Any, live: Live) -> None:
             {"href": "./swarmproof/report", "title": "Open the run report"},
         ],
     }
-    blueprint = _blueprint(web_ui.auth_required_if_enabled, live, base)
+    blueprint = _blueprint(environment, live, base)
     if web_ui.web_login:
         login.install(web_ui, blueprint, base)
     web_ui.app.register_blueprint(blueprint)
 
-    SwarmGate(environment, live).install()
+    SwarmGate(environment, live, StartForm(web_ui)).install()
+
+    if is_planned(options):  # imported at the first press of a fault button, they would stall the load like an outage
+        import_module("swarmproof.faults.catalogue").CATALOGUE.usable()
 
     def note_stop_button(**_: Any) -> None:
         if has_request_context():  # the run time and thresholds stop a test from greenlets of their own
@@ -104,18 +111,22 @@ def attach(environment: Any, live: Live) -> None:
     @web_ui.app.after_request  # type: ignore[untyped-decorator]
     def extend(response: Response) -> Response:
         if request.endpoint == "locust.request_stats" and response.is_json:
-            response.set_data(jsonify({**response.json, "extended_stats": extended_stats(live)}).get_data())  # type: ignore[dict-item]
+            # Locust caches this reply, and its page stops asking once it has read that no test is running.
+            ours = {"state": live.state, "extended_stats": extended_stats(live)}
+            response.set_data(jsonify(response.get_json() | ours).get_data())
         elif request.endpoint == "locust.index" and response.status_code == 200:
-            response.set_data(response.get_data(as_text=True).replace("</body>", f"{_LINK}</body>"))
+            form = _FORM if web_ui.app.template_folder == DEFAULT_BUILD_PATH else ""  # a custom UI keeps its form
+            response.set_data(response.get_data(as_text=True).replace("</body>", f"{_BAR}{form}</body>"))
+            return _fresh(response)  # the browser's Back button would show an earlier state
         return response
 
 
-def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) -> Blueprint:
+def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
     blueprint = Blueprint("swarmproof", __name__, url_prefix=base or None)
 
     def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
         def add(handler: Callable[..., Response]) -> None:
-            guarded = guarded_by_login(functools.partial(_respond, handler))
+            guarded = environment.web_ui.auth_required_if_enabled(functools.partial(_respond, handler))
             blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method])
 
         return add
@@ -134,6 +145,10 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
     def live_data() -> Response:
         return _fresh(jsonify(view(live, time.monotonic_ns())))
 
+    @route("/swarmproof/form")
+    def form() -> Response:
+        return _fresh(jsonify(describe_form(environment)))
+
     @route("/swarmproof/logs/<int:fault_id>")
     def logs(fault_id: int) -> Response:
         fault = next((fault for fault in live.faults() if fault.id == fault_id), None)
@@ -148,7 +163,8 @@ def _blueprint(guarded_by_login: Callable[[Any], Any], live: Live, base: str) ->
     def standing_data() -> Response:
         now = standing(live)
         verdict = "" if now.verdict == NO_RUN else now.verdict
-        return _fresh(jsonify({"verdict": verdict, "final": now.is_final, "class": now.colour}))
+        state = {"reason": live.phase() or now.summary, "is_loading": live.is_loading}
+        return _fresh(jsonify({"verdict": verdict, "final": now.is_final, "class": now.colour, **state}))
 
     @route("/swarmproof/report")
     def report() -> Response:
@@ -202,7 +218,7 @@ def carry_out(live: Live, body: dict[str, Any]) -> str:
     if kind not in KINDS:
         raise BadRequest(f"unknown action {str(kind)[:MAX_TARGET_CHARS]!r}; choose from {', '.join((*KINDS, 'heal'))}")
     if not live.is_loading:
-        raise BadRequest("no test is running: start one in Locust to inject faults", 409)
+        raise BadRequest("no test is running: start one to inject faults", 409)
     if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
         raise BadRequest("name a target: leader, follower, a node, or a server by its name")
     options = body.get("options", "")

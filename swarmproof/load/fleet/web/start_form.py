@@ -9,7 +9,6 @@ host, run_time, the classes, our own options    refused if it differs
 any, under a load shape                         refused
 """
 
-import contextlib
 import math
 import time
 from typing import Any, Final
@@ -19,10 +18,10 @@ from flask import Response, g, has_request_context, jsonify, request
 from locust.util.timespan import parse_timespan
 from werkzeug.datastructures import ImmutableMultiDict
 
-from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.conclusion import thresholds
 from swarmproof.load.fleet.monitoring.live_run import Live
-from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.fleet.web.form_fields import is_host_unused, label_of, why_invalid
+from swarmproof.load.fleet.web.form_values import StartForm, means
 from swarmproof.load.locust_adapter.run_time import keep_web_timer
 from swarmproof.load.own_options import is_own_name, own_name
 
@@ -35,10 +34,8 @@ _EDITABLE: Final = ("user_count", "spawn_rate", "profile")
 class SwarmGate:
     """The hooks before and after Locust's handler of `/swarm`."""
 
-    def __init__(self, environment: Any, live: Live) -> None:
-        self._environment, self._live = environment, live
-        #: The fields with which tests were started. Some options are rewritten when a test begins.
-        self._posted: dict[str, str] = {}
+    def __init__(self, environment: Any, live: Live, values: StartForm) -> None:
+        self._environment, self._live, self._values = environment, live, values
 
     def install(self) -> None:
         web_ui = self._environment.web_ui
@@ -49,7 +46,7 @@ class SwarmGate:
     def _before(self) -> Response | None:
         if request.endpoint != "locust.swarm":
             return None
-        sentence = self._invalid_field() or self._wait_for_turn()
+        sentence = self._invalid_field() or self._invalid_option() or self._wait_for_turn()
         g.is_edit = self._live.is_loading
         if sentence := sentence or (self._refuse_edit() if g.is_edit else self._refuse_start()):
             return jsonify({"success": False, "message": sentence, "host": self._environment.host})
@@ -59,10 +56,8 @@ class SwarmGate:
 
     def _after(self, response: Response) -> Response:
         is_accepted = request.endpoint == "locust.swarm" and (response.get_json(silent=True) or {}).get("success")
-        if is_accepted and not g.is_edit:
-            self._posted |= request.form.to_dict()
-            if not request.form.get("run_time") and not self._environment.shape_class:
-                self._environment.parsed_options.run_time = None  # Locust keeps the last one, but sets no timer
+        if is_accepted and not (g.is_edit or request.form.get("run_time") or self._environment.shape_class):
+            self._environment.parsed_options.run_time = None  # Locust keeps the last one, but sets no timer
         return response
 
     def _invalid_field(self) -> str:
@@ -80,6 +75,17 @@ class SwarmGate:
             return "user_count must be a whole number from 0, and spawn_rate a number above 0"
         return thresholds.problem(form.get(own_name(environment.parsed_options, "threshold"), ""))
 
+    def _invalid_option(self) -> str:
+        options, shown = self._environment.parsed_options, self._environment.web_ui.template_args["extra_options"]
+        for name, text in request.form.items():
+            if name not in shown:
+                continue
+            if self._values.has_lost_secret(name, text):
+                return f"{label_of(options, name)}: to change this field, type the secret again in place of ***"
+            if why := why_invalid(options, name, text):
+                return f"{label_of(options, name)}: {why}"
+        return ""
+
     def _wait_for_turn(self) -> str:
         """Wait here, since the fields would otherwise change the options by which the previous test is judged."""
         live, deadline = self._live, time.monotonic() + _WAIT_S
@@ -96,8 +102,7 @@ class SwarmGate:
             return "no worker is connected; start one first"
         # With a host that is unused or unchecked, the verdict would be about other servers.
         is_changed = request.form.get("host", "") not in ("", environment.host)
-        is_unused = all(getattr(user, "host_option", "") for user in environment.user_classes)
-        if is_changed and is_unused and is_planned(environment.parsed_options):
+        if is_changed and is_host_unused(environment):
             return (
                 "Host is not used here: the servers under test are chosen when the command starts. Leave it as it was."
             )
@@ -110,7 +115,7 @@ class SwarmGate:
             return "a test with a load shape cannot be changed; stop it first"
         for name in request.form:
             if self._is_fixed(name) and not self._is_unchanged(name):
-                return f"{name} cannot be changed during a test{self._hint(name)}; stop the test first"
+                return f"{name} cannot be changed during a test; stop the test first"
         return ""
 
     def _is_fixed(self, name: str) -> bool:
@@ -129,17 +134,9 @@ class SwarmGate:
         if name == "user_classes":  # Locust's Edit dialog has no picker, and always sends all classes
             chosen = set(request.form.getlist(name))
             return chosen in (set(environment.user_classes_by_name), set(environment.available_user_classes))
-        initial = self._posted.get(name, self._shown(name).get("default_value"))
-        return _means(text, initial) or _means(text, getattr(environment.parsed_options, name, None))
-
-    def _shown(self, name: str) -> dict[str, Any]:
-        return dict(self._environment.web_ui.template_args.get("extra_options", {}).get(name, {}))
-
-    def _hint(self, name: str) -> str:
-        """A page that was loaded again shows the command line's values, not those of the test."""
-        if name not in self._posted or self._shown(name).get("is_secret", True):
-            return ""
-        return f" (it is {redact(self._posted[name])!r})"
+        shown = environment.web_ui.template_args["extra_options"].get(name, {}).get("default_value")
+        initial = self._values.posted.get(name, shown)  # some options are rewritten when a test begins
+        return means(text, initial) or means(text, getattr(environment.parsed_options, name, None))
 
     def _drop_fixed_fields(self) -> None:
         """Locust would restart the run time, and replace the list of classes."""
@@ -147,15 +144,3 @@ class SwarmGate:
         if self._environment.web_ui.userclass_picker_is_active:
             fields += [("user_classes", name) for name in self._environment.user_classes_by_name]
         request.form = ImmutableMultiDict(fields)
-
-
-def _means(text: str, value: Any) -> bool:
-    """Whether the text of a field stands for this value of its option."""
-    if isinstance(value, bool):
-        return (text == "true") == value
-    if isinstance(value, int | float):
-        with contextlib.suppress(ValueError):
-            return float(text) == value
-    if isinstance(value, list):
-        return text == ",".join(map(str, value))
-    return text.strip() == ("" if value is None else str(value).strip())

@@ -8,6 +8,7 @@ import contextlib
 from typing import Any, Final
 
 from swarmproof.judge.outages.recovery import bound_of
+from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import standing, why_no_run
 from swarmproof.records.measurements.latency import Summary
@@ -127,9 +128,10 @@ def fault_rows(live: Live) -> list[Row]:
 
 
 def verdict_rows(live: Live) -> list[Row]:
-    """The verdict (or why there is none yet), each check, and the counterexample's operations."""
+    """The verdict (or why there is none yet), the answers, each check, and the counterexample's operations."""
     now = standing(live)
     rows = [{"check": "VERDICT", "says": now.verdict.upper(), "because": now.summary}]
+    rows += [{"check": line.title, "says": line.value, "because": line.text} for line in answer_lines(live, now)]
     rows += [{"check": name, "says": says, "because": because} for name, says, because in now.checks]
     if now.counterexample:
         rows.append({"check": "counterexample", "says": "", "because": str(now.counterexample.get("sentence", ""))})

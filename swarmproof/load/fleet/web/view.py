@@ -6,6 +6,7 @@ The page has no chart library, because a busy process serves it and plotly has 4
 from typing import Any, Final
 
 from swarmproof.judge.outages.charts import PERIODS, outage_bands
+from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import standing, verdict_class
 from swarmproof.load.fleet.web.tabs import bounds_of, figures_of
@@ -29,6 +30,10 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
     until_s = live.known_until_s(now_ns) if live.is_loading else None
     return {
         "state": live.state,
+        "is_starting": live.is_starting,
+        "is_loading": live.is_loading,
+        "is_judging": live.is_judging,
+        "phase": live.phase(),
         "now": round(live.elapsed_s(now_ns if live.is_loading else live.end_ns or now_ns), 1) if live.start_ns else 0,
         "run": live.run.path.name if live.run else "",
         "title": live.info().title,
@@ -79,6 +84,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
             "verdict": now.verdict,
             "class": now.colour,
             "summary": now.summary,
+            "answers": [line._asdict() for line in answer_lines(live, now)],
             "checks": [[name, says, because, verdict_class(says)] for name, says, because in now.checks],
             "counterexample": (now.counterexample or {}).get("sentence", ""),
         },

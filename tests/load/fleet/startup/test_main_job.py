@@ -192,3 +192,39 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: i
     assert page["standing"]["class"] == "doubtful"
     codes = {one.read_json(VERDICT_JSON)["exit_code"] for one in (run, second)}
     assert process.stop(WITHIN_S) == (2 if 2 in codes else 4)
+
+
+@pytest.mark.parametrize(("web", "links"), [(False, set()), (True, {"peers"})])
+def test_only_the_web_ui_pays_for_a_proxy(web: bool, links: set[str]) -> None:
+    plan = parse_plan(plan_text(Job(dict.fromkeys(TARGET_OF_OPTION), web=web)), "job")
+    assert {kind for table in plan.targets_to_start() for kind in table.link_kinds} == links
+
+
+@pytest.mark.extended
+def test_the_partition_button_cuts_the_leader_off(locust: Locust) -> None:
+    """The nodes report their terms themselves. One message from the others would raise the old leader's."""
+    ui = WebUI()
+    locust(f"--web-port {ui.port} MixedRaftKv")
+    wait_until(lambda: ui.ask("swarmproof/live"), "the web UI", WITHIN_S)
+    assert ui.ask("swarm", user_count=2, spawn_rate=2, rate="20", run_time="1h")["success"]
+
+    def live() -> Any:
+        return ui.ask("swarmproof/live")
+
+    def act(**body: str) -> None:
+        address = f"http://127.0.0.1:{ui.port}/swarmproof/act"
+        requests.post(address, json=body, headers={"X-Swarmproof": "1"}, timeout=60).raise_for_status()
+
+    def behind() -> list[str]:
+        terms = {node["name"]: node["term"] for node in live()["nodes"]}
+        return [name for name, term in terms.items() if not all(terms.values()) or term < max(terms.values())]
+
+    wait_until(lambda: live()["phase"], "the load", WITHIN_S, poll_s=0.3)
+    act(action="partition", target="leader")
+    victim = live()["faults"][0]["target"]
+    wait_until(lambda: behind() == [victim], "an election without the old leader", WITHIN_S, poll_s=0.3)
+    count = live()["total"]["count"]
+    wait_until(lambda: live()["total"]["count"] > count + 20, "requests to the majority", WITHIN_S, poll_s=0.3)
+    assert victim in behind()
+    act(action="heal")
+    wait_until(lambda: not behind(), "the old leader to learn the term", WITHIN_S, poll_s=0.3)

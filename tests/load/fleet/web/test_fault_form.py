@@ -45,6 +45,7 @@ def test_the_form_injects_faults_on_services(tmp_path: Path) -> None:
         page.goto(address)
         page.get_by_role("button", name="Start").click()
         page.get_by_role("link", name="Live page").click()
+        page.get_by_role("button", name="More faults").click()
         for kind, target, source in (("link", "all of redis", "poller2"), ("rolling-restart", "poller", "")):
             page.locator("#target").select_option(target)
             page.locator("#other-fault").select_option(kind)

@@ -269,6 +269,8 @@ def test_no_built_in_field_names_a_file_to_write(tmp_path: Path) -> None:
     scenarios = locustfiles.__path__[0]
     with guarded_ui(tmp_path, "locust", "-f", f"{SCENARIO},{scenarios}") as ui:
         shown = shown_options(ui)
+        groups = ui.send("GET", "/swarmproof/form").json()["more"]
+    assert [group for group in groups if group["title"] == "Other"] == [], "each needs a label in form_fields.GROUPS"
     assert {"f00d_timeout", "wait_replicas", "threshold"} <= shown.keys()
     naming = re.compile(r"\b(file|directory|folder|path|program|command)\b")
     assert [name for name, option in shown.items() if naming.search(option["help_text"] or "")] == ["tls_ca"], "is read"

@@ -91,7 +91,7 @@ def start_edit_reset_and_stop(page: Page, ui: Ui) -> None:
     page.get_by_label("Weight").fill("5")
     page.get_by_role("button", name="Save").click()
     wait_until(lambda: ui.inspect()["weight"] == 5, "the new weight")
-    page.get_by_text("Custom parameters").click()
+    page.get_by_text("Locustfile options").click()
     page.get_by_label("Colour").fill("sslkeylogfile")
     page.get_by_role("button", name="Start").click()
     expect(page.get_by_role("alert").filter(has_text="sslkeylogfile")).to_be_visible()

@@ -59,7 +59,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         chromium(tmp_path / "profile", color_scheme="dark") as browser,
         web_ui(tmp_path, "--web-login", "-u", "2", "-r", "2", "--run-dir", "mine", **login) as address,
     ):
-        for path in ("", "/live", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"):
+        for path in ("", "/live", "/form", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"):
             assert status_of(f"{address}/swarmproof{path}") == 302, path
         assert status_of(f"{address}/swarmproof/act", b"{}", **{"X-Swarmproof": "1"}) == 302
         assert status_of(address.removesuffix(BASE) + "/swarmproof") == 404
@@ -76,7 +76,6 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         page.get_by_label("Password").first.fill(PASSWORD)
         page.get_by_role("button", name="Login").click()
 
-        page.get_by_text("Custom parameters").click()
         page.get_by_label("Threshold").fill("p99{clock tick}<5s; p98<5ms")
         page.get_by_role("button", name="Start").click()
         expect(page.get_by_text("'p98<5ms': there is no metric p98")).to_be_visible()  # and nothing has begun
@@ -88,7 +87,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         expect(page.get_by_role("cell", name="no fault injected yet")).to_be_visible()
         page.get_by_role("link", name="Live page").click()
         page.locator("#response path.p50").wait_for(state="attached")
-        assert page.get_by_role("button", name="Kill").is_disabled()
+        assert page.get_by_role("button", name="Kill").is_hidden()
         assert "swarmproof run PLAN --web" in page.locator("#why-not").inner_text()
         assert (too_faint(page), nameless(page)) == ([], [])
         keep(page, "live-without-supervisor")

@@ -138,7 +138,7 @@ def answers(address: str) -> bool:
 def start_from_the_form(page: Page, address: str, seen: Story) -> None:
     seen.before = live(address)
     page.goto(address)
-    page.get_by_text("Custom parameters").click()
+    page.get_by_text("More options").click()
     expect(page.get_by_label("Stale Reads")).to_be_visible()
     seen.fields = [label for label in page.locator("label").all_inner_texts() if label]
     keep(page, "start-form")
@@ -282,7 +282,6 @@ def leave_while_the_verdict_comes(page: Page, address: str, seen: Story) -> None
 def start_again(page: Page, address: str, seen: Story) -> None:
     page.goto(address)
     page.get_by_role("button", name="New").click()
-    page.get_by_text("Custom parameters").click()
     page.get_by_label("Threshold").fill("p99{kv append}<60s; rate>1")
     page.get_by_role("button", name="Start").click()
     first = seen.judged["run"]
@@ -298,20 +297,10 @@ def test_before_a_test_the_page_says_so_and_shows_the_nodes(story: Story) -> Non
 
 
 def test_the_start_form_has_all_options_but_the_supervisors(story: Story) -> None:
-    text = "\n".join(story.fields)
-    for option in (
-        "Arrivals",
-        "Depth",
-        "Engine",
-        "Keys",
-        "Max Lateness",
-        "Rate",
-        "Stale Reads",
-        "Threshold",
-        "Timeout",
-    ):
-        assert option in text
-    assert "Run Dir" not in text  # the supervisor has told where the records go
+    ours = story.fields[story.fields.index("Rate (per second)") :]
+    assert ours[1] == "Thresholds"
+    assert {"Spacing", "Requests in flight", "Fast engine", "Number of keys", "Reply timeout"} <= set(ours)
+    assert "Run dir" not in ours  # the supervisor has told where the records go
 
 
 def test_the_percentiles_tab_has_response_and_service_time_in_microseconds(story: Story) -> None:

@@ -105,6 +105,7 @@ def test_a_broken_reply_makes_a_run_invalid_at_once_and_a_late_one_does_not(run:
     log.add(LATE, "kv put", at_ns=start + SECOND)
     log.flush()
     assert standing(live).verdict == "running"
+    assert [line["value"] for line in view(live, start)["standing"]["answers"]] == ["pending"] * 5
     log.add(PAYLOAD, "kv put", at_ns=start + SECOND)
     log.flush()
     log.close()
@@ -113,6 +114,14 @@ def test_a_broken_reply_makes_a_run_invalid_at_once_and_a_late_one_does_not(run:
     assert not now.is_final
     shown = view(live, start + 2 * SECOND)
     assert [mark["kind"] for mark in shown["violations"]["marks"]] == [PAYLOAD]
+    assert [line["value"] for line in shown["standing"]["answers"]] == ["no"] + ["pending"] * 4
+
+
+def test_refused_connections_leave_a_gap_in_the_response_times(run: RunDirectory) -> None:
+    start = 1000 * SECOND
+    live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 3, failed_at=1)))
+    series = view(live, start + 3 * SECOND)["series"]
+    assert ([p50 is None for p50 in series["p50"]], series["failed"]) == ([False, True, False], [0, 10, 0])
 
 
 def test_faults_and_leaders_have_times_from_the_start_of_the_load(run: RunDirectory) -> None:
