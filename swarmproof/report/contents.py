@@ -81,6 +81,8 @@ class Contents:
     is_unfinished: bool = field(default=False, init=False)
     #: Those of `notes` that deserve a line beside the answers: they are unusual, and no finding repeats them.
     warnings: list[str] = field(default_factory=list, init=False)
+    #: All response times, if `latency` leaves out a warm-up.
+    with_warm_up: LatencyStore | None = field(default=None, init=False)
     #: Kept by `topics.clients`, because it takes passes over all latencies and every output asks for it.
     response_times: str | None = field(default=None, init=False)
 
@@ -280,6 +282,7 @@ def _read_outages(run: RunDirectory) -> list[dict[str, str]]:
 def _leave_out_warm_up(contents: Contents) -> None:
     whole, contents.latency = contents.latency, contents.latency.measured()
     if contents.latency is not whole:
+        contents.with_warm_up = whole
         length_s = contents.elapsed_s(contents.latency.start_ns or 0)
         before, after = whole.summary(), contents.latency.summary()
         contents.notes.append(

@@ -190,10 +190,20 @@ class NameRecovery(JsonRecord):
     recovered: bool | None = None
 
 
+class UnplannedOutage(JsonRecord):
+    """An outage without a fault. It is doubtful if the users may only have been idle."""
+
+    from_s: float = 0.0
+    to_s: float = 0.0
+    is_doubtful: bool = False
+
+
 class OtherEvidence(JsonRecord):
     """The few values that reports use from the evidence of other checks."""
 
     damaged_files: Mapping[str, str] = EMPTY
+    marks: Sequence[WriteMark] = ()
+    unplanned_outages: Sequence[UnplannedOutage] = ()
     invariant: str | None = None
     requests: Sequence[NameRecovery] = ()
     lost_writes: int = 0

@@ -183,24 +183,6 @@ def further_elections(contents: "Contents", fault: FaultRecord) -> list[Leader]:
     return elections
 
 
-def verdict_sentence(contents: "Contents") -> str:
-    """The answer in one sentence, for somebody who reads nothing else."""
-    result = contents.result
-    match result.exit_code:
-        case 0:
-            return f"No violations found{',' if result.has_reservations else ':'} {result.reason}."
-        case 1:
-            sentence = "" if contents.example.ledger else contents.example.sentence  # a ledger's counts say more
-            return f"A violation was found: {sentence or result.reason}."
-        case 2:
-            return f"Evidence is missing: {result.reason}."
-        case 3:
-            return f"The test itself failed: {result.reason}."
-        case 4:
-            return f"No violations found, but {result.reason}."
-    return "This run has no verdict." if not contents.notes else f"This run has no verdict: {contents.notes[0]}."
-
-
 def operation_line(operation: ExampleOperation, value_chars: int = 60) -> str:
     """One operation of a counterexample: ``append "7;" to k3``, ``get k3 -> "1;2;"``."""
     name, key = operation.op, operation.key

@@ -66,7 +66,8 @@ def test_what_is_not_claimed_fails_no_build(late: RunDirectory) -> None:
 
 def test_the_page_says_the_same(late: RunDirectory) -> None:
     page = render_html(read_contents(late))
-    assert "No violations found: no acknowledged write is lost, as claimed; not linearizable" in page
+    assert '<h1 class="valid">VALID</h1>' in page
+    assert "not linearizable" in page
     assert '<span class="badge none">not claimed</span>' in page
     assert "prevents it" not in page  # nothing that was promised is broken
 
@@ -75,7 +76,7 @@ def test_a_loss_is_told_in_the_stores_words(lost: RunDirectory) -> None:
     (line,) = [line for line in render_report(lost).splitlines() if line.startswith("detail")]
     assert line == f"detail  {GONE} `sync = 'ANY 1 (n1)'` prevents it. See {PAGE}"
     page = render_html(read_contents(lost))
-    assert f'<h1 class="invalid">INVALID</h1><p class="lead">{GONE} <code>sync = ' in page
+    assert f'<p class="explanation">{GONE} <code>sync = ' in page
     assert re.search(r'<a href="https://store.example/a\?b&amp;c">', page)
 
 

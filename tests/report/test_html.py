@@ -1,10 +1,7 @@
 """report.html: complete, self-contained, safe, and drawn by a real browser."""
 
 import json
-import os
 import re
-import shutil
-import subprocess
 from html.parser import HTMLParser
 from pathlib import Path
 
@@ -19,12 +16,12 @@ from swarmproof.report import write_html
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.html import render_html, reproduction
 from swarmproof.report.pages.page import element
+from swarmproof.report.summary import summary_of
 from swarmproof.report.text.console import report_lines
 from swarmproof.report.topics.generator import arrivals_text, generator_lines
 from tests.report import made
 
 MAX_PAGE_BYTES = 6_000_000
-BROWSER = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 
 
 class _Page(HTMLParser):
@@ -59,7 +56,7 @@ def test_the_page_is_written_whole_and_not_too_large(valid: RunDirectory) -> Non
     assert path.stat().st_size < MAX_PAGE_BYTES
     page = _Page(path.read_text())
     assert page.fetched == []
-    assert page.text.index("VALID") < page.text.index("Response time") < page.text.index("Operations")
+    assert page.text.index("VALID") < page.text.index("Timeline") < page.text.index("Operations")
     assert "n1 killed at 4.0 s" in page.text
     assert "swarmproof run synthetic --seed 7" in page.text
 
@@ -83,14 +80,12 @@ def test_the_charts_have_the_faults_and_every_operation(valid: RunDirectory) -> 
     assert [(led["leader"], led["term"]) for led in data["leaders"]] == [
         ("n1", 1), (None, 1), ("n2", 2), (None, 2), ("n3", 3)
     ]  # fmt: skip
-    slow = data["slow"]["all operations"]
-    assert max(slow["ms"]) == pytest.approx(max(value for value in series["max"] if value), rel=0.001)
 
 
 def test_the_counterexample_is_told_drawn_and_listed(invalid: RunDirectory) -> None:
     html = render_html(read_contents(invalid))
     page = _Page(html)
-    assert page.ids[:5] == ["summary", "checks", "observations", "counterexample", "charts"]
+    assert page.ids.index("timeline") < page.ids.index("failed") < page.ids.index("counterexample")
     assert invalid.read_json("counterexample.json")["sentence"] in page.text
     drawn, of_the_key = html.split("<figure>")
     assert drawn.count('<rect class="write') == 1
@@ -101,15 +96,11 @@ def test_the_counterexample_is_told_drawn_and_listed(invalid: RunDirectory) -> N
     assert 'class="zone forward blamed"' in of_the_key
 
 
-def test_only_explained_observations_are_collapsed(valid: RunDirectory) -> None:
-    contents = read_contents(valid)
-    first = contents.result.observations[0]
-    explained = {**first, "sentence": "first-event", "is_listed": False}
-    noted = {**first, "sentence": "second-event", "is_listed": True, "explained_by": "", "effect": "noted"}
-    contents.verdict["observations"] = [explained, noted]
-    section = render_html(contents).split('<section id="observations">')[1].split("</section>")[0]
-    shown, collapsed = section.split("<details>")
-    assert (re.findall(r"\w+-event", shown), re.findall(r"\w+-event", collapsed)) == (["second-event"], ["first-event"])
+def test_only_failed_checks_are_unfolded(valid: RunDirectory, invalid: RunDirectory) -> None:
+    for run, unfolded in ((valid, []), (invalid, ["failed"])):
+        html = render_html(read_contents(run))
+        assert re.findall(r'<details id="([\w-]+)" open>', html) == unfolded
+        assert '<details id="passed">' in html
 
 
 def test_a_server_cannot_write_into_the_page(tmp_path: Path) -> None:
@@ -118,7 +109,7 @@ def test_a_server_cannot_write_into_the_page(tmp_path: Path) -> None:
     html = render_html(read_contents(run))
     page = _Page(html)
     assert "img" not in page.tags
-    assert page.tags.count("script") == 3
+    assert page.tags.count("script") == 5
     assert "alert(1)" in page.text
     assert page.fetched == []
 
@@ -161,41 +152,12 @@ def test_the_line_to_repeat_a_run_quotes_what_a_shell_would_split(valid: RunDire
     assert reproduction(contents) == "locust -f a.py"
 
 
-@pytest.mark.extended
-@pytest.mark.slow
-@pytest.mark.skipif(BROWSER is None, reason="no Chromium on this machine")
-def test_a_browser_draws_the_charts(valid: RunDirectory, tmp_path: Path) -> None:
-    assert BROWSER is not None
-    page = write_html(valid)
-    for_root = ["--no-sandbox"] if os.geteuid() == 0 else []  # Chromium does not start as root with it
-    result = subprocess.run(
-        [BROWSER, "--headless", *for_root, "--disable-gpu", "--no-first-run", "--disable-background-networking",
-         "--disable-component-update", "--disable-sync", f"--user-data-dir={tmp_path / 'profile'}",
-         "--virtual-time-budget=5000", "--dump-dom", page.as_uri()],
-        capture_output=True, text=True, timeout=100, check=True,
-    )  # fmt: skip
-    assert result.stdout.count('class="main-svg"') >= 3
-    assert result.stdout.count("kill n1") >= 3  # the table of faults, and a label in each chart over time
-    assert "p99.9" in result.stdout
-
-
-@pytest.mark.further
-def test_the_verdict_is_a_sentence(
-    valid: RunDirectory, invalid: RunDirectory, without_effect: RunDirectory, half_there: list[RunDirectory]
-) -> None:
-    def lead(run: RunDirectory) -> str:
-        return _Page(re.findall(r'<p class="lead">(.*?)</p>', render_html(read_contents(run)))[0]).text
-
-    assert read_contents(valid).result.reason in lead(valid)
-    assert invalid.read_json("counterexample.json")["sentence"] in lead(invalid)
-    assert read_contents(without_effect).result.reason in lead(without_effect)
-    assert read_contents(half_there[0]).notes[0] in lead(half_there[0])
-
-
-def test_a_valid_run_that_missed_a_limit_says_so_first(valid: RunDirectory) -> None:
-    contents = read_contents(valid)
-    contents.verdict["checks"].append({"name": "thresholds", "verdict": "missed", "reason": "p99 is 9 ms"})
-    assert "No violations found, but p99 is 9 ms." in render_html(contents)
+def test_the_page_begins_with_the_summary(invalid: RunDirectory, without_effect: RunDirectory) -> None:
+    for contents in map(read_contents, (invalid, without_effect)):
+        summary, html = summary_of(contents), render_html(contents).partition('id="overview"')[0]
+        assert re.findall(r'<b class="value">(.*?)</b>', html) == [row.value for row in summary.rows]
+        for text in (summary.reason, *(row.text for row in summary.rows), *summary.next_steps):
+            assert text.replace("`", "").partition("(--details)")[0] in _Page(html).text
 
 
 @pytest.mark.further

@@ -93,7 +93,7 @@ def test_a_damaged_file_is_told_and_the_rest_is_shown(
     assert text.strip()
     page = (run / "report.html").read_text()
     assert "This run</h2>" in page
-    assert '<p class="lead">' in page
+    assert '<p class="lead clamp">' in page
     assert (run / "junit.xml").stat().st_size > 100
     code, text = command("compare", run, whole)
     assert code == 0, text

@@ -99,11 +99,11 @@ def chromium(profile: Path, **options: Any) -> Iterator[Chromium]:
             context.close()
 
 
-def keep(page: Page, name: str) -> Path:
-    """A screenshot of the whole page for whoever looks at the results."""
+def keep(page: Page, name: str, *, whole: bool = True) -> Path:
+    """A screenshot of the whole page, or of its first screen, for whoever looks at the results."""
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)
     path = SCREENSHOTS / f"{name}.png"
-    page.screenshot(path=path, full_page=True)
+    page.screenshot(path=path, full_page=whole)
     return path
 
 

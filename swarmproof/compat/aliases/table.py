@@ -197,6 +197,9 @@ NAMES: Final[dict[str, Renamed]] = {
         **_in("running.plan.fault_table", "FAULT_OPTIONS Text"),
         **_in("running.plan.load_tables", "Option Rate"),
     },
+    "report.pages.series": _in("compat.aliases.charts", "MAX_SLOW_POINTS slow_operations"),
+    "report.topics.ledgers": _in("compat.aliases.charts", "ledger_marks"),
+    "report.wording": _in("compat.aliases.pages", "verdict_sentence"),
     "report.pages.page": _in("compat.aliases.pages", "PAGE SCRIPT STATIC_PAGE STYLE stacked_table"),
     "running.search.explore.timing": _in("compat.aliases.explore_timing", "Timing recovered_only_after"),
     "running.search.explore.recipes": _in("compat.aliases.recipes", "RECIPES Recipe"),
@@ -337,11 +340,12 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
 
 #: Functions that took a part of verdict.json as a dictionary, and now take its record.
 RECORD_ARGUMENTS: Final[dict[str, str]] = {
+    "report.pages.key_history": "key_history",
+    "report.pages.timeline": "timeline",
+    "report.pages.transaction_cycle": "transaction_cycle",
     "report.result": "result_of",
     "report.text.lines": "because_lines check_lines explanation_lines threshold_lines",
-    "report.topics.ledgers": (
-        "compared_ledgers follower_losses ledger_lines ledger_marks ledger_rows ledger_section ledgers_of"
-    ),
+    "report.topics.ledgers": ("compared_ledgers follower_losses ledger_lines ledger_rows ledger_section ledgers_of"),
     "report.wording": "client_and_node operation_line operation_times",
 }
 

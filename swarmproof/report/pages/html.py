@@ -1,49 +1,58 @@
-"""report.html: one self-contained page, with the verdict first.
+"""report.html: one self-contained page, whose first screen has the verdict, the answers and the timeline.
 
 plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
 
-import re
 import shlex
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from swarmproof.core.intervals import joined
-from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.judge.answers import Question
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
 from swarmproof.report.comparison.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.json_values import objects, texts
-from swarmproof.report.numbers import count, local_time, times_of
+from swarmproof.report.numbers import count, local_time, some
 from swarmproof.report.pages.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.pages.key_history import key_history
-from swarmproof.report.pages.outage_section import faults_section, unplanned_outages
+from swarmproof.report.pages.outage_section import faults_section
 from swarmproof.report.pages.page import render
+from swarmproof.report.pages.run_timeline import run_timeline
 from swarmproof.report.pages.series import (
-    arrivals,
-    fault_bands,
-    leader_ribbon,
     percentile_curves,
-    slow_operations,
-    time_series,
     zero_of,
 )
 from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
-from swarmproof.report.topics.deploys import side_by_side_bands
+from swarmproof.report.stored_verdict import Coverage, StoredObservation
+from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.failures import failure_rows
-from swarmproof.report.topics.ledgers import ledger_marks, ledger_section
+from swarmproof.report.topics.ledgers import ledger_section
 from swarmproof.report.topics.metrics import metric_series, metric_table
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.topics.services import service_series, services_section
 from swarmproof.report.topics.table import COLUMNS, latency_tables
-from swarmproof.report.wording import operation_line, operation_times, verdict_sentence
+from swarmproof.report.wording import operation_line, operation_times
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
+_QUESTIONS = {
+    Question.REPLIES: "Were the replies right?",
+    Question.DATA: "Was the data kept?",
+    Question.RECOVERY: "Did it recover?",
+    Question.LIMITS: "Were the limits met?",
+    Question.TEST: "Was the test sound?",
+}
+#: The titles of the remarks on the first screen. The other kinds are caveats, or have a section below.
+_REMARKS = {
+    "problem": "Another problem",
+    "exit": "Exit code",
+    "leftover": "Left behind",
+    "failed": "Most frequent failure",
+    "script": "Error in the script",
+}
+_MOST_REMARKS = 2
 
 
 def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
@@ -54,36 +63,32 @@ def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
 
 
 def render_html(contents: Contents) -> str:
-    data = {
-        "series": time_series(contents),
-        "slow": slow_operations(contents),
-        "arrivals": arrivals(contents),
-        "rate_counts": contents.info.load.rate_counts,
-        "curves": percentile_curves(contents),
-        "faults": fault_bands(contents),
-        "side_by_side": side_by_side_bands(contents),
-        "unplanned": joined((row["from_s"], row["to_s"]) for row in unplanned_outages(contents)),
-        "ledgers": ledger_marks(contents.stored),
-        "leaders": leader_ribbon(contents),
-    }
+    data = run_timeline(contents) | {"curves": percentile_curves(contents)}
+    summary, verdict = summary_of(contents), contents.stored
     if any(usage.points for usage in contents.services.values()):
         data["services"] = service_series(contents.services)
     if metrics := metric_series(contents.latency.metrics, zero_of(contents)):
         data["metrics"] = metrics
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
+    remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
     return render(
         "run.html",
         contents=contents,
         started=local_time(start_time(contents)),
-        summary=verdict_sentence(contents),
-        explanations=_explanations(contents),
-        headline=_headline(contents),
-        checks=[_check(check.to_json()) for check in contents.stored.checks if not race_of(check)],
-        races=races_of(contents.stored),
+        load=_load(contents),
+        summary=summary,
+        questions=_QUESTIONS,
+        remarks=remarks[:_MOST_REMARKS],
+        notes=_notes(contents),
+        result=contents.result,
+        checks=[check for check in verdict.checks if not race_of(check)],
+        colours=_COLOURS,
+        examined=_examined,
+        races=races_of(verdict),
         race_columns=RACE_COLUMNS,
-        observations=[one for one in contents.result.observations if not _is_in_races(one)],
+        observations=[observation for observation in verdict.observations if not _is_in_races(observation)],
         counterexample=_counterexample(contents),
-        ledgers=ledger_section(contents.stored),
+        ledgers=ledger_section(verdict),
         faults_section=faults_section(contents),
         services_section=services_section(contents),
         columns=COLUMNS,
@@ -100,9 +105,9 @@ def render_html(contents: Contents) -> str:
     )
 
 
-def _is_in_races(observation: Mapping[str, Any]) -> bool:
+def _is_in_races(observation: StoredObservation) -> bool:
     """The section of the races says the same, except for which tolerance explains it."""
-    return observation.get("kind") in (*RACE_KINDS.values(), UNTRIED_RACE) and not observation.get("explained_by")
+    return observation.kind in (*RACE_KINDS.values(), UNTRIED_RACE) and not observation.explained_by
 
 
 def _plotlyjs() -> str:
@@ -111,68 +116,45 @@ def _plotlyjs() -> str:
     return str(get_plotlyjs())
 
 
-def _examined(examined: object) -> str:
+def _examined(examined: Coverage) -> str:
     """Which operations, nodes and period a check looked at."""
-    if not isinstance(examined, dict) or not isinstance(examined.get("operations"), int):
+    parts = [f"{examined.what}: {count(examined.operations or 0)}"]
+    if examined.nodes:
+        parts.append(f"at {', '.join(examined.nodes)}")
+    if examined.from_s is not None and examined.to_s is not None:
+        parts.append(f"{examined.from_s:.1f} to {examined.to_s:.1f} s")
+    return " · ".join(parts)
+
+
+def _notes(contents: Contents) -> list[str]:
+    errors = [f"harness error: {problem}" for problem in contents.result.harness_problems]
+    return list(dict.fromkeys([*contents.notes, *errors]))
+
+
+def _load(contents: Contents) -> str:
+    if not contents.latency.seconds():
         return ""
-    parts = [f"{examined.get('what')}: {count(examined['operations'])}"]
-    if nodes := texts(examined.get("nodes")):
-        parts.append(f"at {', '.join(nodes)}")
-    from_s, to_s = examined.get("from_s"), examined.get("to_s")
-    if isinstance(from_s, int | float) and isinstance(to_s, int | float):
-        parts.append(f"{from_s:.1f} to {to_s:.1f} s")
-    return " · ".join(parts)
-
-
-def _explanations(contents: Contents) -> list[tuple[list[str], str]]:
-    """Each store-specific explanation, split into alternating text and code, with its documentation link."""
-    found = []
-    for explanation in (check.get("explanation") for check in contents.checks):
-        if isinstance(explanation, dict) and explanation.get("sentence"):
-            page = str(explanation.get("page") or "")
-            link = page if page.startswith(("https://", "http://")) else ""
-            found.append((re.split("`([^`]+)`", str(explanation["sentence"])), link))
-    return found
-
-
-def _check(check: dict[str, Any]) -> dict[str, str]:
-    fields = {name: str(check.get(name, "")) for name in ("name", "verdict", "reason")}
-    return fields | {"colour": _COLOURS.get(fields["verdict"], "none"), "examined": _examined(check.get("examined"))}
-
-
-def _headline(contents: Contents) -> str:
-    """Duration, load and faults in one line under the verdict."""
-    parts = []
-    seconds = contents.latency.seconds()
-    if seconds:
-        summary = contents.latency.summary()
-        span = contents.latency.span()
-        parts.append(f"{count(summary.count)} requests in {max(span.end_s - span.begin_s, 0.0):.0f} s")
-        parts.append(f"{count(round(summary.rate))}/s")
-        parts.append(f"p99 {times_of(summary, [summary.p99_us])[0]}")
-    if contents.faults:
-        effective = sum(fault.took_effect for fault in contents.faults)
-        parts.append(f"{effective} of {len(contents.faults)} faults took effect")
-    return " · ".join(parts)
+    span = contents.latency.span()
+    return f"{some(contents.latency.summary().count, 'request')} in {max(span.end_s - span.begin_s, 0.0):.0f} s"
 
 
 def _counterexample(contents: Contents) -> dict[str, object]:
-    example = contents.counterexample
-    if example is None or LEDGER in example:  # ledgers have their own section
+    example = contents.example
+    if not example or example.ledger is not None:  # ledgers have their own section
         return {}
-    fault = example.get("fault")
+    fault = example.fault
     rows = [
         [
             operation_line(operation),
-            _text(operation.get("client")),
-            operation.get("node") or "",
+            _text(operation.client),
+            operation.node or "",
             operation_times(operation, after_fault=False),
             *([operation_times(operation, after_fault=True)] if fault else []),
         ]
-        for operation in objects(example.get("operations"))
+        for operation in example.operations
     ]
     return {
-        "sentence": example.get("sentence", ""),
+        "sentence": example.sentence,
         "diagram": transaction_cycle(example) or timeline(example),
         "columns": ["operation", "client", "node", "time from start", *(["time from fault"] if fault else [])],
         "rows": rows,

@@ -15,8 +15,8 @@ from swarmproof.judge.order.lineage import Lineage
 from swarmproof.judge.order.linearizability import Limits, check
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
 from swarmproof.report.contents import BROKEN, Contents
-from swarmproof.report.json_values import is_number, objects
 from swarmproof.report.pages.page import element, render, svg
+from swarmproof.report.stored_verdict import Counterexample
 
 #: Around the counterexample, on both sides: as much as it lasts, and no less than this.
 _LEAST_MARGIN_S: Final = 0.05
@@ -53,19 +53,18 @@ class Zone:
         return min(low_s, self.high_s), max(low_s, self.high_s)
 
 
-def key_history(contents: Contents, example: dict[str, Any]) -> str:
+def key_history(contents: Contents, example: Counterexample) -> str:
     """The picture as SVG with a legend, or "" when the history cannot be read or holds nothing of this key."""
-    shown = [op for op in objects(example.get("operations")) if is_number(op.get("call_s"))]
-    if not shown or not isinstance(example.get("key"), str):
+    shown = [op for op in example.operations if op.call_s is not None]
+    if not shown or example.key is None:
         return ""
     try:
-        operations = [op for op in read_operations(contents.run) if op.key == example["key"]]
-        blamed = {(op.get("id"), op.get("client")) for op in shown}
+        operations = [op for op in read_operations(contents.run) if op.key == example.key]
+        blamed = {(op.id, op.client) for op in shown}
         zones = zones_of(contents, operations, blamed)
     except (HistoryError, *BROKEN):
         return ""
-    calls = [op["call_s"] for op in shown]
-    times = calls + [op["return_s"] for op in shown if is_number(op.get("return_s"))]
+    times = [at_s for op in shown for at_s in (op.call_s, op.return_s) if at_s is not None]
     margin_s = max(_LEAST_MARGIN_S, 0.15 * (max(times) - min(times)))
     begin_s, end_s = min(times) - margin_s, max(times) + margin_s
     near = [op for op in operations if _overlaps(contents, op, begin_s, end_s)]

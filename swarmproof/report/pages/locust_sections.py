@@ -10,6 +10,7 @@ from swarmproof.report.contents import BROKEN, Contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.pages.page import render
 from swarmproof.report.result import result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.metrics import metric_table
 from swarmproof.report.topics.table import COLUMNS, latency_tables
 from swarmproof.report.wording import fault_line
@@ -45,7 +46,7 @@ def _faults(run: RunDirectory) -> list[str]:
 
 def _verdict(run: RunDirectory) -> str:
     with contextlib.suppress(*BROKEN):
-        if (verdict := mapping(run.read_json(VERDICT_JSON))).get("verdict"):
+        if (verdict := StoredVerdict.from_json(mapping(run.read_json(VERDICT_JSON)))).verdict:
             result = result_of(verdict)
             return f"{result.headline}: {result.reason}"
     return f"not judged yet when this page was written; see `swarmproof check {run.path}`"

@@ -2,16 +2,15 @@
 
 import statistics
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Final
 
-from swarmproof.judge.checks.availability.outages import EVIDENCE
 from swarmproof.judge.outages.recovery import SECONDS, WORDS, bound_of
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
-from swarmproof.report.json_values import is_number, mapping, objects
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.pages.page import element, render, svg
+from swarmproof.report.stored_verdict import UnplannedOutage
 from swarmproof.report.topics.deploys import deploy_lines, deploy_timeline
 from swarmproof.report.wording import fault_summary
 
@@ -46,31 +45,23 @@ def faults_section(contents: Contents) -> str:
     return render("faults.html", faults=faults, deploys=deploys, **tables)
 
 
-def unplanned_outages(contents: Contents) -> list[dict[str, Any]]:
+def unplanned_outages(contents: Contents) -> list[UnplannedOutage]:
     """Return the outages without a fault from the liveness check's evidence, except for doubtful silences."""
-    return [
-        row
-        for row in objects(_liveness(contents).get(EVIDENCE))
-        if is_number(row.get("from_s")) and is_number(row.get("to_s")) and not row.get("is_doubtful")
-    ]
-
-
-def _liveness(contents: Contents) -> Mapping[str, Any]:
-    return mapping(next((one.get("evidence") for one in contents.checks if one.get("name") == "liveness"), None))
+    outages = contents.stored.check("liveness").facts.unplanned_outages
+    return [outage for outage in outages if not outage.is_doubtful and not outage.damaged]
 
 
 def _requests(contents: Contents) -> list[list[str]]:
     """The liveness check's table of request names, the worst first."""
-    rows = objects(_liveness(contents).get("requests"))
-    rows.sort(key=lambda row: (row.get("recovered") is not False, -(_number(row.get("outage_s", "")) or 0)))
+    rows = contents.stored.check("liveness").facts.requests
     return [
         [
-            str(row.get("name")),
-            _cell(row, "outage_s", "s"),
-            _cell(row, "failed", ""),
-            {"True": "yes", "False": "no"}.get(str(row.get("recovered")), "unknown"),
+            row.name,
+            f"{row.outage_s:.2f} s",
+            count(row.failed),
+            {True: "yes", False: "no", None: "unknown"}[row.recovered],
         ]
-        for row in rows
+        for row in sorted(rows, key=lambda row: (row.recovered is not False, -row.outage_s))
     ]
 
 

@@ -1,5 +1,6 @@
 """Renders the templates in `templates/`. Every value is escaped unless it is `Markup` or marked `|safe`."""
 
+import re
 from typing import Final
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -7,6 +8,13 @@ from markupsafe import Markup
 
 from swarmproof.report.numbers import count, some
 from swarmproof.report.wording import encodable
+
+
+def _prose(text: str) -> Markup:
+    """Escape a sentence, and show what it has between backticks as code. The page has what --details prints."""
+    parts = enumerate(re.split("`([^`]+)`", text.replace("(--details)", "(see below)")))
+    return Markup().join(Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in parts)
+
 
 TEMPLATES: Final = Environment(
     loader=PackageLoader("swarmproof.report"),
@@ -16,7 +24,7 @@ TEMPLATES: Final = Environment(
     lstrip_blocks=True,
     auto_reload=False,
 )
-TEMPLATES.filters.update(number=count, some=some)
+TEMPLATES.filters.update(number=count, some=some, prose=_prose)
 # The default sorts keys, but the charts list their series in the order given.
 TEMPLATES.policies["json.dumps_kwargs"] = {"separators": (",", ":")}
 

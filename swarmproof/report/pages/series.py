@@ -1,6 +1,5 @@
 """The data of the report's charts, as plain lists ready for JSON. Times are seconds since the start of the load."""
 
-import heapq
 import itertools
 from functools import partial
 from typing import Any, Final
@@ -11,8 +10,8 @@ from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.outages.charts import Chart, outage_bands, time_axis
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.measurements.during import TimesDuring, periods_of, times_during
-from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
-from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
+from swarmproof.records.measurements.histogram import Histogram, merge
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.rates import parse_stages, rate_at
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.steps import tracked
@@ -22,10 +21,6 @@ from swarmproof.report.wording import node
 
 #: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
 MAX_POINTS = 600
-
-#: The scatter chart of a request name has at most so many points: the slowest above this percentile.
-MAX_SLOW_POINTS: Final = 400
-_SLOW_PERCENT: Final = 99.0
 
 #: The leader ribbon ends after this many changes.
 _MAX_RIBBON: Final = 500
@@ -40,13 +35,13 @@ _CURVE = (0, 10, 20, 30, 40, 50, 60, 70, 75, 80, 85, 90, 92.5, 95, 97, 98, 99, 9
 
 def time_series(contents: Contents) -> dict[str, dict[str, list[float | None]]]:
     """Return the series of each request name and of all together, with the columns of `Chart.series`."""
-    store, zero_s = contents.latency, zero_of(contents)
+    store, zero_s = contents.with_warm_up or contents.latency, zero_of(contents)
     axis = time_axis(Timeline(store, None), MAX_POINTS)
-    names = tracked("charting response times", _names(store) if axis else [])
+    names = tracked("charting response times", charted_names(store) if axis else [])
     return {name or ALL: Chart().series(Timeline(store, name), axis, zero_s) for name in names}
 
 
-def _names(store: LatencyStore) -> list[str | None]:
+def charted_names(store: LatencyStore) -> list[str | None]:
     return [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
 
 
@@ -54,36 +49,6 @@ def zero_of(contents: Contents) -> float:
     """Return the time of the monotonic clock, in seconds, that the charts count from."""
     seconds = contents.latency.seconds()
     return (contents.start_ns or (seconds[0] if seconds else 0) * NS_PER_S) / NS_PER_S
-
-
-def slow_operations(contents: Contents) -> dict[str, dict[str, list[float]]]:
-    """Return the slowest requests of each name and of all together, as columns ``t``, ``ms`` and ``count``.
-
-    They come from the histograms, so ``t`` is the middle of the second in which they ended, and ``ms`` is within 0.1%.
-    """
-    store = contents.latency
-    zero_s = zero_of(contents)
-    return {name or ALL: _slow(store, name, zero_s) for name in tracked("finding slow requests", _names(store))}
-
-
-def _slow(store: LatencyStore, name: str | None, zero_s: float) -> dict[str, list[float]]:
-    limit_us = store.histogram(name, RESPONSE).percentile_us(_SLOW_PERCENT)
-    points: list[tuple[float, float, int]] = []
-    # The slowest requests are in the seconds with the highest maxima.
-    slowest = heapq.nlargest(MAX_SLOW_POINTS, store.counts_by_second(name), key=lambda found: found[1])
-    for second, _, _ in sorted(slowest):
-        histogram = store.histogram(name, RESPONSE, second, second + 1)
-        values = highest_equivalent_us(histogram.indices)
-        slow = values > limit_us
-        middle_s = round(second + 0.5 - zero_s, 3)
-        pairs = zip(values[slow].tolist(), histogram.counts[slow].tolist(), strict=True)
-        points += [(middle_s, min(value, histogram.max_us) / 1000, number) for value, number in pairs]
-    points = sorted(points, key=lambda point: -point[1])[:MAX_SLOW_POINTS]
-    return {
-        "t": [point[0] for point in points],
-        "ms": [point[1] for point in points],
-        "count": [point[2] for point in points],
-    }
 
 
 def arrivals(contents: Contents) -> dict[str, list[float]]:
@@ -111,13 +76,13 @@ def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[
     store = contents.latency
     phases = phases_of(contents)
     curves: dict[str, dict[str, dict[str, list[float]]]] = {}
-    for name in tracked("charting percentiles", _names(store)):
+    for name in tracked("charting percentiles", charted_names(store)):
         found = {}
         for phase, stretches in phases.items():
-            ended_in = partial(store.histogram, name, RESPONSE)
+            ended_in = partial(store.waited, name)
             histogram: Histogram | TimesDuring
             if phase == _WHOLE_RUN:
-                histogram = store.histogram(name)
+                histogram = store.waited(name)
             elif phase == f"{DURING} faults":
                 first, stop = phases[_WHOLE_RUN][0]
                 histogram = times_during(ended_in, periods_of(contents.faults, stop), first, stop)

@@ -1,9 +1,7 @@
 """A counterexample as SVG: one bar per operation from call to return, and the fault as a line."""
 
-from typing import Any
-
-from swarmproof.report.json_values import is_number, objects
 from swarmproof.report.pages.page import element, svg
+from swarmproof.report.stored_verdict import Counterexample, ExampleOperation
 from swarmproof.report.topics.failures import cut
 from swarmproof.report.wording import client_and_node, operation_line
 
@@ -22,25 +20,23 @@ _LINE_CHARS = int((_WIDTH - _LEFT - _RIGHT) / _CHAR)
 _VALUE_CHARS = 24
 
 
-def timeline(example: dict[str, Any]) -> str:
+def timeline(example: Counterexample) -> str:
     """The SVG, or "" when there is nothing to draw."""
-    operations = [op for op in objects(example.get("operations")) if is_number(op.get("call_s"))]
+    operations = [op for op in example.operations if op.call_s is not None]
     if not operations:
         return ""
-    times = [operation["call_s"] for operation in operations]
-    times += [op["return_s"] for op in operations if isinstance(op.get("return_s"), int | float)]
-    fault = example.get("fault") or {}
-    fault_s = fault.get("at_s")
-    spread = max(times) - min(times)
-    near = isinstance(fault_s, int | float) and min(times) - spread <= fault_s <= max(times) + spread
-    if near and isinstance(fault_s, int | float):
-        times.append(fault_s)
+    times = [at_s for op in operations for at_s in (op.call_s, op.return_s) if at_s is not None]
+    fault, spread = example.fault, max(times) - min(times)
+    if fault and min(times) - spread <= fault.at_s <= max(times) + spread:
+        times.append(fault.at_s)
+    else:
+        fault = None
     scale = _Scale(times)
     height = _TOP + _ROW * len(operations) + 8
     parts = scale.axis(height)
-    if near and isinstance(fault_s, int | float):
-        x = scale.x(fault_s)
-        label = f"{fault.get('kind', 'fault')} {fault.get('chosen', '')}".strip()
+    if fault:
+        x = scale.x(fault.at_s)
+        label = f"{fault.kind or 'fault'} {fault.chosen}".strip()
         anchor = "end" if x > _WIDTH * 0.7 else "start"
         parts.append(element("line", "fault", x1=x, x2=x, y1=_TOP - 6, y2=height - 4))
         shift = -5 if anchor == "end" else 5
@@ -79,14 +75,14 @@ class _Scale:
         return parts
 
 
-def _bar(scale: _Scale, number: int, operation: dict[str, Any]) -> list[str]:
+def _bar(scale: _Scale, number: int, operation: ExampleOperation) -> list[str]:
     top = _TOP + _ROW * number
-    start = scale.x(operation["call_s"])
-    answered = isinstance(operation.get("return_s"), int | float)
-    end = scale.x(operation["return_s"]) if answered else _WIDTH - _RIGHT
-    steps = operation.get("steps") or ()
+    start = scale.x(operation.call_s or 0.0)
+    answered = operation.return_s is not None
+    end = _WIDTH - _RIGHT if operation.return_s is None else scale.x(operation.return_s)
+    steps = operation.steps
     only_reads = bool(steps) and all(step[0] == "r" for step in steps)
-    is_read = only_reads or operation.get("op") in ("get", "read") or operation.get("ok") is False
+    is_read = only_reads or operation.op in ("get", "read") or operation.ok is False
     kind = ("read" if is_read else "write") + ("" if answered else " open")
     text = f"{operation_line(operation, _VALUE_CHARS)}   {client_and_node(operation)}"
     text = cut(text if answered else f"{text} …", _LINE_CHARS)

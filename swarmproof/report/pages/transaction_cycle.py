@@ -1,8 +1,9 @@
 """A dependency cycle as SVG. Each arrow is labelled with the reason why one transaction precedes the next."""
 
-from typing import Any, Final
+from typing import Final
 
 from swarmproof.report.pages.page import element, svg
+from swarmproof.report.stored_verdict import Counterexample, ExampleOperation
 from swarmproof.report.topics.failures import cut
 from swarmproof.report.wording import client_and_node, operation_line, operation_times
 
@@ -17,12 +18,10 @@ _CHARS: Final = 104
 _BACK: Final = 16
 
 
-def transaction_cycle(example: dict[str, Any]) -> str:
+def transaction_cycle(example: Counterexample) -> str:
     """The SVG, or "" when the counterexample is no cycle of transactions."""
-    transactions, reasons = example.get("operations"), example.get("reasons")
-    if not isinstance(transactions, list) or not isinstance(reasons, list):
-        return ""
-    if len(transactions) < 2 or len(reasons) != len(transactions) or not all(isinstance(t, dict) for t in transactions):
+    transactions, reasons = example.operations, example.reasons
+    if len(transactions) < 2 or len(reasons) != len(transactions):
         return ""  # a longer one than can be listed is told in its sentence
     step = _BOX + _BETWEEN
     height = _TOP + step * len(transactions) + 6
@@ -35,7 +34,7 @@ def transaction_cycle(example: dict[str, Any]) -> str:
         is_last = number == len(transactions) - 1
         if not is_last:
             parts.append(element("path", "arrow", d=f"M{_LEFT + 20} {below}v{_BETWEEN - 2}"))
-        said = f"{reason}, so it came before {transactions[0].get('name')}" if is_last else str(reason)
+        said = f"{reason}, so it came before {transactions[0].name}" if is_last else reason
         parts.append(element("text", "why", cut(said, _CHARS), x=_LEFT + 32, y=below + 21))
     first, last = _TOP + _BOX // 2, _TOP + step * (len(transactions) - 1) + _BOX // 2
     parts.append(element("path", "arrow", d=f"M{_LEFT} {last}H{_BACK}V{first}H{_LEFT - 2}"))
@@ -43,9 +42,9 @@ def transaction_cycle(example: dict[str, Any]) -> str:
     return str(svg("timeline cycle", label, _WIDTH, height, *parts))
 
 
-def _box(transaction: dict[str, Any], top: int) -> list[str]:
+def _box(transaction: ExampleOperation, top: int) -> list[str]:
     times = operation_times(transaction, after_fault=False)
-    who = f"{transaction.get('name')}   {client_and_node(transaction)}   {times}"
+    who = f"{transaction.name}   {client_and_node(transaction)}   {times}"
     did = operation_line(transaction).partition(": ")[2]
     return [
         element("rect", "box", x=_LEFT, y=top, width=_WIDTH - _LEFT - 2, height=_BOX, rx=4),

@@ -7,10 +7,8 @@ function drawMetric() {
   const isLogarithmic = metric.is_time && values.every(v => v > 0), ticksuffix = metric.is_time ? " ms" : "";
   const traces = [["p95", "--orange"], ["p50", "--blue"], ["p5", "--grey"]].map(([name, colour]) =>
     line(placed(metric.t), metric[name], name, css(colour), isLogarithmic ? {} : {hovertemplate: "%{y}"}));
-  Plotly.react("metric-chart", traces, layout({...faultMarks(),
-    xaxis: {title: {text: "seconds from the start of the load", standoff: 4}, range},
+  Plotly.react("metric-chart", traces, layout({shapes: faultBands(), xaxis: secondsAxis(),
     yaxis: isLogarithmic ? timeAxis(values) : {rangemode: "tozero", ticksuffix}}), options);
 }
-drawMetric();
+show(drawMetric);
 metricPick.addEventListener("change", drawMetric);
-matchMedia("(prefers-color-scheme: dark)").addEventListener("change", drawMetric);

@@ -12,19 +12,10 @@ function drawServices() {
       {...shared, x: service.restarts, y: service.restarts.map(() => 0), mode: "markers", showlegend: false,
         marker: {color, symbol: "triangle-up", size: 11}, cliponaxis: false, hovertemplate: "restarted"}];
     });
-    document.getElementById(id).style.height = `${240 + 20 * Math.ceil(data.services.length / 7)}px`;
-    Plotly.react(id, traces, layout({...faultMarks(), showlegend: true, xaxis: {range, ticksuffix: " s"},
+    document.getElementById(id).style.height = `${200 + 20 * Math.ceil(data.services.length / 7)}px`;
+    Plotly.react(id, traces, layout({shapes: faultBands(), showlegend: true, xaxis: secondsAxis(),
       yaxis: {rangemode: "tozero", ticksuffix: unit}}), options);
   }
 }
-drawServices();
-matchMedia("(prefers-color-scheme: dark)").addEventListener("change", drawServices);
-for (const event of ["beforeprint", "afterprint"])
-  addEventListener(event, () => ["cpu", "memory"].forEach(id => Plotly.Plots.resize(id)));
-for (const id of ["latency", "rate", "cpu", "memory"])
-  document.getElementById(id).on("plotly_clickannotation", ({annotation}) => {
-    const logs = document.querySelectorAll("#services .logs")[annotation.name];
-    if (!logs) return;
-    logs.open = true;
-    logs.scrollIntoView();
-  });
+document.getElementById("service-charts").hidden = false;
+show(drawServices);

@@ -23,6 +23,7 @@ _EDITS: Final = {
     "reads_of_users": "reads",
 }
 _EDIT_LABELS: Final = {kind: labels[0] for kind, labels in _EDIT_KINDS.items()}
+VIOLATION_LABELS: Final = _KINDS | _EDIT_LABELS
 EDIT_COLUMNS: Final = ("ledger", *_EDITS.values(), *_EDIT_LABELS.values())
 _OBSERVED: Final = {"vanished": "missing from some reads", "orphans": "without a write to follow"}
 _COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
@@ -154,16 +155,6 @@ def ledger_section(verdict: StoredVerdict) -> dict[str, Any]:
         ],
         "examples": [_example(name, one) for name, ledger in ledgers for one in ledger.examples],
     }
-
-
-def ledger_marks(verdict: StoredVerdict) -> list[dict[str, Any]]:
-    """One row of the timeline for each ledger and kind of violation."""
-    return [
-        {"name": f"{name}: {label}", "kind": kind, "marks": marks}
-        for name, ledger in verdict.ledgers.items()
-        for kind, label in (_KINDS | _EDIT_LABELS).items()
-        if (marks := [mark.to_json() for mark in ledger.marks if mark.kind == kind])
-    ]
 
 
 def _example(name: str, example: WriteExample) -> list[str]:

@@ -162,7 +162,7 @@ def result(exit_code: int, contents: Contents) -> RunResult:
         outages=tuple(TypeAdapter(list[Outage]).validate_python(rows)),
         ledgers={name: _ledger_result(counts) for name, counts in ledgers_of(contents.stored).items()},
         observations=tuple(map(dict, result.observations)),
-        unplanned_outages=tuple(map(dict, unplanned_outages(contents))),
+        unplanned_outages=tuple(outage.to_json() for outage in unplanned_outages(contents)),
         metrics={info.name: _metric_stats(info) for info in latency.metrics.all()},
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,

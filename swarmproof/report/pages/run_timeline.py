@@ -1,0 +1,84 @@
+"""The data of the timeline on the report's first screen. Times are seconds since the start of the load."""
+
+from collections import Counter, defaultdict
+from typing import Any, Final
+
+from swarmproof.core.intervals import joined
+from swarmproof.judge.verdict import INVALID
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count
+from swarmproof.report.pages.outage_section import unplanned_outages
+from swarmproof.report.pages.series import arrivals, fault_bands, leader_ribbon, time_series, zero_of
+from swarmproof.report.stored_verdict import StoredVerdict, WriteMark
+from swarmproof.report.topics.deploys import side_by_side_bands
+from swarmproof.report.topics.failures import cut
+from swarmproof.report.topics.ledgers import VIOLATION_LABELS
+
+_LOST: Final = "lost writes"
+_WRONG: Final = "wrong data"
+#: The kinds of violation in which an acknowledged write, edit or deletion is gone.
+_LOSSES: Final = ("lost", "lost_edits", "came_back")
+_REF_CHARS: Final = 48
+
+
+def run_timeline(contents: Contents) -> dict[str, Any]:
+    """Return what timeline.js draws. `range` is None if there is nothing."""
+    faults, writes, series = fault_bands(contents), write_lanes(contents.stored), time_series(contents)
+    phases = [
+        (phase.name, contents.elapsed_s(phase.begin_ns), contents.elapsed_s(phase.end_ns))
+        for phase in contents.info.phases
+    ]
+    outages = [(outage.from_s, outage.to_s) for outage in unplanned_outages(contents)]
+    outages += [period for fault in faults for period in fault["outages"]]
+    times_s = [fault["from"] for fault in faults] + [mark["at_s"] for lane in writes for mark in lane["marks"]]
+    times_s += [end_s for *_, end_s in phases]
+    times_s += [_load_end_s(contents, series)] if series else [fault["to"] for fault in faults]
+    return {
+        "range": [min(0.0, *times_s), max(1.0, *times_s)] if times_s else None,
+        "phases": [{"name": name, "from": begin_s, "to": end_s} for name, begin_s, end_s in phases],
+        "leaders": leader_ribbon(contents),
+        "faults": faults,
+        "side_by_side": side_by_side_bands(contents),
+        "outages": joined(outages),
+        "writes": writes,
+        "series": series,
+        "arrivals": arrivals(contents),
+        "rate_counts": contents.info.load.rate_counts,
+    }
+
+
+def _load_end_s(contents: Contents, series: dict[str, dict[str, list[float | None]]]) -> float:
+    """Requests that were in flight can end after the load."""
+    last_point_s = next(iter(series.values()))["t"][-1] or 0.0
+    return max(contents.latency.span().end_s - zero_of(contents), last_point_s)
+
+
+def write_lanes(verdict: StoredVerdict) -> list[dict[str, Any]]:
+    """Return a lane for the lost writes and one for the other violations, if a check has proved any."""
+    marks: dict[str, list[dict[str, Any]]] = defaultdict(list)
+    totals: dict[str, Counter[str]] = {_LOST: Counter(), _WRONG: Counter()}
+    for check in verdict.checks:
+        if check.verdict != INVALID:
+            continue
+        for mark in check.facts.marks:
+            lane, label = _LOST if mark.kind in _LOSSES else _WRONG, VIOLATION_LABELS.get(mark.kind, mark.kind)
+            totals[lane][label] += mark.count
+            marks[lane].append(_mark(mark, f"{check.ledger.ledger or check.name}, {label}"))
+        # A sum does not show which writes it lacks, and releases up to 0.2.0 marked only those of ledgers.
+        if check.facts.lost_writes and not check.facts.marks:
+            totals[_LOST]["lost at unknown times"] += check.facts.lost_writes
+    return [
+        {
+            "name": lane,
+            "label": ", ".join(f"{count(number)} {label}" for label, number in by_label.items()),
+            "marks": sorted(marks[lane], key=lambda mark: mark["at_s"]),
+        }
+        for lane, by_label in totals.items()
+        if by_label
+    ]
+
+
+def _mark(mark: WriteMark, title: str) -> dict[str, Any]:
+    event, at_s = ("sent", mark.at_s) if mark.acknowledged_s is None else ("acknowledged", mark.acknowledged_s)
+    more = f" and {count(mark.count - 1)} more" if mark.count > 1 else ""
+    return {"at_s": at_s, "lines": [title, cut(mark.ref, _REF_CHARS) + more, f"{event} at {at_s:.3f} s"]}

@@ -1,0 +1,195 @@
+// The timeline of the first screen: lanes of events above the request rate and the response time, on one time axis.
+// Lanes have a fixed height in pixels, and the two panels share the rest.
+"use strict";
+const timeline = document.getElementById("timeline");
+const LANE_PX = 21, TITLE_PX = 26, MARGIN = {l: 88, r: 14, t: 0, b: 22};
+// Refused requests can be far more than the successes, which must stay visible.
+const MOST_TIMES_SUCCESSES = 3;
+let visible = range;
+
+const ruler = document.createElement("canvas").getContext("2d");
+ruler.font = `11px ${FONT}`;
+const widthOf = text => ruler.measureText(text).width;
+const shorten = (text, most) => text.length > most ? `${text.slice(0, most - 1)}…` : text;
+const number = value => (+value.toFixed(value < 100 ? 1 : 0)).toLocaleString("en").replaceAll(",", " ");
+const period = (from, to) => to > from ? `${from.toFixed(2)} to ${to.toFixed(2)} s` : `at ${from.toFixed(2)} s`;
+const tint = (colour, alpha) => `rgba(${css(colour).match(/\w\w/g).map(hex => parseInt(hex, 16))},${alpha})`;
+
+// A lane has `bars` or `marks`. The `labels` of a bar are alternatives, of which the first that fits is shown.
+function lanesOf(series) {
+  const phases = data.phases.map((phase, i) => ({...phase, hover: phase.name,
+    labels: [phase.name, ...phase.name.split(" ").slice(0, 1)], colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
+  const faults = data.faults.map((fault, place) => {
+    const text = shorten(fault.text, 48) + (fault.took_effect ? "" : " (no effect)");
+    return {...fault, place, hover: text, labels: fault.took_effect ? [text, fault.kind] : [text, "no effect"],
+      colour: tint(fault.took_effect ? "--orange" : "--grey", 0.45)};
+  });
+  const versions = data.side_by_side.map(([from, to]) =>
+    ({from, to, hover: "both versions ran", labels: ["old and new"], colour: tint("--unknown", 0.3)}));
+  const nodes = [...new Set(data.leaders.map(led => led.leader).filter(Boolean))].sort();
+  const leaders = [...new Set(data.leaders.map(led => led.cluster))].slice(0, 3).map((cluster, _, all) => ({
+    name: all.length > 1 ? shorten(cluster, 11) : "leader",
+    bars: data.leaders.filter(led => led.cluster === cluster && led.leader).map(led => ({...led, labels: [led.leader],
+      hover: `${led.leader} led in term ${led.term}`, colour: tint("--blue", 0.14 + 0.12 * (nodes.indexOf(led.leader) % 3))}))}));
+  const outages = data.outages.map(([from, to]) => {
+    const length = to - from < 1 ? duration(1000 * (to - from)) : `${number(to - from)} s`;
+    return {from, to, hover: "outage", labels: [`outage ${length}`, length], colour: tint("--invalid", 0.4)};
+  });
+  // One failure among thousands of successes has no height in the panel of requests.
+  const failures = placed(series?.t ?? []).flatMap((t, i) => {
+    const isInOutage = outages.some(({from, to}) => from < series.t[i] + step / 2 && to > series.t[i] - step / 2);
+    return series.failed[i] + series.unknown[i] > 0 && !isInOutage
+      ? [{from: t, to: t, hover: "requests failed", when: `at about ${number(t)} s`, labels: [], colour: css("--invalid")}] : [];
+  });
+  return [{name: "phases", bars: phases}, ...leaders, {name: "faults", bars: faults}, {name: "versions", bars: versions},
+    {name: "failures", bars: [...outages, ...failures]}].filter(lane => lane.bars.length).concat(data.writes);
+}
+
+const note = (text, more) => ({text, showarrow: false, xanchor: "left", yanchor: "middle", borderpad: 0,
+  font: {size: 11, color: css("--ink")}, ...more});
+
+// Puts each label into its bar or else beside it, unless it would cover another bar or label.
+function barLabels(bars, row, perPixel) {
+  const shown = bars.filter(bar => bar.to >= visible[0] && bar.from <= visible[1]).sort((a, b) => a.from - b.from);
+  let taken = visible[0];
+  return shown.flatMap((bar, i) => {
+    const from = Math.max(bar.from, visible[0]), next = shown[i + 1]?.from ?? visible[1], free = taken;
+    taken = Math.max(taken, Math.min(bar.to, next));
+    for (const text of bar.labels) {
+      const width = (widthOf(text) + 9) * perPixel;
+      const x = from + width <= Math.min(bar.to, next) ? from : bar.to + width <= next ? bar.to
+        : i === shown.length - 1 && from - width >= free ? from - width : null;
+      if (x === null) continue;
+      taken = Math.max(taken, x + width);
+      return [note(plain(text), {x, xshift: 4, y: row, yref: "y3"})];
+    }
+    return [];
+  });
+}
+
+function drawBars({name, bars}, row, perPixel) {
+  const trace = {type: "bar", name, yaxis: "y3", orientation: "h", width: 0.8, y: bars.map(() => row),
+    base: bars.map(bar => bar.from), x: bars.map(bar => Math.max(bar.to - bar.from, 3 * perPixel)),
+    customdata: bars.map(bar => bar.place ?? null), marker: {color: bars.map(bar => bar.colour)}, hoverinfo: "text",
+    hovertext: bars.map(bar => `${plain(bar.hover)}<br>${bar.when ?? period(bar.from, bar.to)}`)};
+  return {traces: [trace], annotations: barLabels(bars, row, perPixel)};
+}
+
+function drawMarks({name, label, marks}, row, perPixel) {
+  const x = marks.map(mark => mark.at_s), color = css("--invalid");
+  const trace = {name, yaxis: "y3", mode: "markers", x, y: x.map(() => row), hoverinfo: "text", cliponaxis: false,
+    hovertext: marks.map(mark => mark.lines.map(plain).join("<br>")), marker: {symbol: "x-thin", size: 7, line: {color, width: 1.5}}};
+  const all = x.length ? {from: x[0] - 5 * perPixel, to: x.at(-1) + 5 * perPixel} : {from: visible[0], to: visible[0]};
+  const width = (widthOf(label) + 9) * perPixel;
+  const left = [all.to, all.from - width].find(at => at >= visible[0] && at + width <= visible[1]);
+  return {traces: [trace], annotations: left === undefined ? []
+    : [note(plain(label), {x: left, xshift: 4, y: row, yref: "y3", font: {size: 11, color}})]};
+}
+
+function steps(times, rates, areErrors) {
+  const points = times.flatMap((t, i) => {
+    const begin = t - step / 2, fault = faultIn(t);
+    if (fault === undefined) return [[begin, rates[i]]];
+    return [[begin, areErrors ? Math.min(rates[i], rates[i - 1] ?? 0) : rates[i]], [fault, rates[i]]];
+  });
+  points.push([times.at(-1) + step / 2, rates.at(-1)]);
+  return {x: points.map(point => point[0]), y: points.map(point => point[1])};
+}
+
+function title(text, keys, y) {
+  const legend = keys.map(([sign, name, colour]) => `<span style="color:${css(colour)}">${sign}</span> ${plain(name)}`);
+  const isNarrow = timeline.clientWidth < 640;
+  return note([`<b>${text}</b>`, ...legend].join(isNarrow ? " " : "    "),
+    {xref: "paper", yref: "paper", x: 0, xshift: isNarrow ? -MARGIN.l : 0, y, yshift: 12,
+      font: {size: isNarrow ? 10 : 11, color: css("--soft")}});
+}
+
+function drawRequests(series, domain) {
+  const outcomes = [[series.ok, "succeeded", "--blue", 0.4], [series.failed, "failed", "--invalid", 0.8],
+    [series.unknown, "unknown", "--unknown", 0.7]].filter(([rates], i) => i === 0 || rates.some(Boolean));
+  const traces = outcomes.map(([rates, name, colour, alpha], i) => ({...steps(series.t, rates, i > 0), name,
+    yaxis: "y2", mode: "lines", stackgroup: "all", line: {width: 0, shape: "hv"}, fillcolor: tint(colour, alpha),
+    hoverinfo: "skip"}));
+  const keys = outcomes.map(([, name, colour]) => ["■", name, colour]);
+  const {t, offered = [], dropped = []} = operation === Object.keys(data.series)[0] ? data.arrivals : {};
+  for (const [y, name, colour] of [[offered, "offered", "--ink"], [dropped, "dropped", "--invalid"]]) {
+    if (!y.some(Boolean)) continue;
+    traces.push({x: t, y, name, yaxis: "y2", mode: "lines", line: {width: 1, color: css(colour), dash: "dot"},
+      hovertemplate: `%{y:,.1f}/s ${name}<extra></extra>`});
+    keys.push(["┄", timeline.clientWidth < 640 ? name : `${data.rate_counts} ${name}`, colour]);
+  }
+  const totals = series.ok.map((ok, i) => ok + series.failed[i] + series.unknown[i]), peak = Math.max(...totals);
+  const usual = Math.max(...series.ok, ...offered);
+  const top = 1.08 * (Math.min(Math.max(peak, usual), MOST_TIMES_SUCCESSES * usual || peak) || 1);
+  const annotations = [title("Requests", keys, domain[1])];
+  if (peak > top)
+    annotations.push(note(`↑ ${number(peak)}/s`, {x: series.t[totals.indexOf(peak)], y: top, yref: "y2",
+      xanchor: "center", yanchor: "top", bgcolor: css("--card")}));
+  traces.push(tooltips(series, "y2", top,
+    i => outcomes.map(([rates, name]) => `${number(rates[i])}/s ${name}`).join("<br>")));
+  return {traces, annotations,
+    yaxis: {domain, range: [0, top], ticksuffix: "/s", nticks: 4, fixedrange: true, automargin: false}};
+}
+
+// Invisible columns, so that pointing anywhere in a panel shows the figures of that second.
+const tooltips = (series, yaxis, top, textOf) => ({type: "bar", yaxis, x: series.t, y: series.t.map(() => top),
+  width: step, opacity: 0, hoverinfo: "text",
+  hovertext: series.t.map((t, i) => `<b>${period(Math.max(range[0], t - step / 2), t + step / 2)}</b><br>${textOf(i)}`)});
+
+function drawTimes(series, domain, heightPx) {
+  const t = placed(series.t), columns = [["p50", "--blue"], ["p99", "--orange"], ["max", "--grey"]];
+  const yaxis = timeAxis([...series.p50, ...series.max], Math.max(2, Math.floor(heightPx / 17)));
+  const traces = columns.map(([name, colour]) => line(t, series[name], name, css(colour),
+    {hovertemplate: "", hoverinfo: "skip", ...name === "max" && {mode: "markers"}})).reverse();
+  traces.push(tooltips(series, "y", 10 ** yaxis.range[1], i => series.max[i] === null ? "no response time"
+    : columns.map(([name]) => `${name} ${duration(series[name][i])}`).join("<br>")));
+  const keys = columns.map(([name, colour]) => [name === "max" ? "•" : "━", name, colour]);
+  const annotations = [title("Response time", keys, domain[1])], isEmpty = series.max.every(ms => ms === null);
+  if (isEmpty)
+    annotations.push(note("no successful request was timed", {xref: "paper", yref: "paper", x: 0.5, y: domain[1] / 2,
+      xanchor: "center"}));
+  return {traces, annotations, yaxis: {...yaxis, domain, visible: !isEmpty, fixedrange: true, automargin: false}};
+}
+
+function drawTimeline() {
+  const series = data.series[operation], lanes = lanesOf(series), height = timeline.clientHeight - MARGIN.b;
+  const perPixel = (visible[1] - visible[0]) / (timeline.clientWidth - MARGIN.l - MARGIN.r);
+  const lanesPx = Math.min(LANE_PX * lanes.length, series ? 0.42 * height : height);
+  const panelPx = (height - lanesPx) / 2 - TITLE_PX;
+  const upper = [(panelPx + TITLE_PX) / height, (2 * panelPx + TITLE_PX) / height], lower = [0, panelPx / height];
+  const panels = series ? [drawTimes(series, lower, panelPx), drawRequests(series, upper)] : [];
+  const parts = [...panels, ...lanes.map((lane, row) => (lane.bars ? drawBars : drawMarks)(lane, row, perPixel))];
+  Plotly.react(timeline, parts.flatMap(part => part.traces), layout({
+    width: timeline.clientWidth, height: timeline.clientHeight, margin: {...MARGIN, pad: 4},
+    showlegend: false, hovermode: "closest", barmode: "overlay", annotations: parts.flatMap(part => part.annotations),
+    shapes: series ? [...faultBands(...upper), ...faultBands(...lower)] : [],
+    xaxis: {...secondsAxis(), range: [...visible], showgrid: false, automargin: false, tickangle: 0,
+      anchor: series ? "y" : "y3"},
+    yaxis: {...panels[0]?.yaxis ?? {visible: false}, showline: false}, yaxis2: axis({...panels[1]?.yaxis, showline: false}),
+    yaxis3: axis({domain: [1 - lanesPx / height, 1], range: [lanes.length - 0.5, -0.5], visible: lanes.length > 0,
+      tickvals: lanes.map((_, row) => row), ticktext: lanes.map(lane => plain(lane.name)),
+      showgrid: false, showline: false, fixedrange: true, automargin: false}),
+  }), {...options, responsive: false, doubleClick: false});
+}
+
+function zoom(to) {
+  visible = to;
+  document.getElementById("whole-run").hidden = to === range;
+  drawTimeline();
+}
+show(drawTimeline);
+new ResizeObserver(() => {
+  if (timeline.layout.width !== timeline.clientWidth || timeline.layout.height !== timeline.clientHeight) drawTimeline();
+}).observe(timeline);
+matchMedia("print").addEventListener("change", drawTimeline);
+timeline.on("plotly_relayout", change => {
+  if ("xaxis.range[0]" in change || "xaxis.range[1]" in change) zoom([...timeline.layout.xaxis.range]);
+});
+timeline.on("plotly_doubleclick", () => zoom(range));
+document.getElementById("whole-run").addEventListener("click", () => zoom(range));
+timeline.on("plotly_click", ({points}) => {
+  const logs = document.querySelectorAll("#services .logs")[points[0].customdata];
+  if (!logs) return;
+  logs.open = true;
+  logs.scrollIntoView();
+});

@@ -1,0 +1,180 @@
+"""The first screen of report.html: what it shows, and where Chromium puts it."""
+
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from swarmproof.judge import judge
+from swarmproof.records.histories.operations import Operation
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.leadership import Leader
+from swarmproof.records.run.phases import PHASES, phases_between
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.pages import html
+from swarmproof.report.pages.run_timeline import run_timeline, write_lanes
+from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
+from swarmproof.report.summary import summary_of
+from swarmproof.report.topics.remarks import Remark
+from tests.judge.synthetic import MS, S, fault, simulate, write_run
+from tests.support.browser import Chromium, chromium, keep, nameless
+
+WIDTH, HEIGHT = 1366, 800
+MARKUP = '<a href="x">a</a><img src=x>'
+
+
+@pytest.fixture(scope="module")
+def loss(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunDirectory, list[float]]:
+    """A run that lost three appends, and when they were acknowledged."""
+    start_ns = time.monotonic_ns() // S * S
+    history = simulate(4, seconds=8.0, start_ns=start_ns)
+    appends = [op for op in history if op.op == "append" and op.status == "ok"]
+    lost: list[Operation] = [next(op for op in appends if op.call_ns > start_ns + at_s * S) for at_s in (1, 2, 3.5)]
+    for write in lost:
+        for op in history:
+            if op.op == "get" and op.key == write.key and op.out:
+                op.out = op.out.replace(write.value, "") or None
+    phases = phases_between(start_ns, [start_ns + at_s * S for at_s in (1, 4, 6, 7)], start_ns + 8 * S)
+    facts = {"phases": [phase.to_json() for phase in phases]}
+    root = tmp_path_factory.mktemp("loss")
+    run = write_run(root, history, faults=[fault(1, 4.0, start_ns)], start_ns=start_ns, facts=facts)
+    judge(run)
+    return run, [(write.return_ns - start_ns) / S for write in lost]
+
+
+@pytest.fixture(scope="module")
+def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chromium]:
+    with chromium(tmp_path_factory.mktemp("profile"), viewport={"width": WIDTH, "height": HEIGHT}) as browser:
+        yield browser
+
+
+@pytest.fixture
+def page(browser: Chromium) -> Iterator[Page]:
+    browser.complaints.clear()
+    page = browser.page()
+    yield page
+    page.close()
+    assert browser.complaints == []
+
+
+def boxes(page: Page, selector: str) -> list[dict[str, float]]:
+    return page.eval_on_selector_all(selector, "nodes => nodes.map(node => node.getBoundingClientRect().toJSON())")
+
+
+def show(page: Page, contents: Contents, folder: Path) -> None:
+    """Open the report, whose verdict, five answers, next step and timeline must be on the first screen."""
+    path = folder / "report.html"
+    path.write_text(html.render_html(contents), encoding="utf-8")
+    page.goto(path.as_uri(), timeout=200_000)
+    keep(page, f"report-{folder.name}", whole=False)
+    parts = boxes(page, "h1, .lead, .answer, #next, #overview")
+    assert len(parts) == 9
+    for box in parts + boxes(page, "#timeline .xtick"):
+        assert 0 <= box["top"] < box["bottom"] <= HEIGHT
+    assert page.evaluate("document.documentElement.scrollWidth") <= WIDTH
+
+
+def refuse_from_4_to_7(contents: Contents, names: list[str]) -> None:
+    recorder, start_ns = LatencyRecorder(), contents.start_ns
+    for name in names:
+        for at_ms in range(50, 8000, 100):
+            took_ms, outcome = (1, FAILED) if 4000 < at_ms < 7000 else (20, OK)
+            sent_ns = start_ns + at_ms * MS
+            recorder.record(name, sent_ns, sent_ns, sent_ns + took_ms * MS, outcome)
+    contents.latency = LatencyStore(start_ns=start_ns, end_ns=start_ns + 8 * S)
+    contents.latency.add(recorder.take())
+
+
+def test_the_timeline_has_the_phases_and_the_lost_writes(loss):
+    run, acknowledged_s = loss
+    data = run_timeline(read_contents(run))
+    assert [(phase["name"], phase["to"]) for phase in data["phases"]] == list(zip(PHASES, (1, 4, 6, 7, 8), strict=True))
+    (lane,) = data["writes"]
+    assert [mark["at_s"] for mark in lane["marks"]] == pytest.approx(acknowledged_s, abs=0.0006)
+
+
+@pytest.mark.parametrize(
+    ("verdict", "evidence", "lanes"),
+    [
+        ("invalid", {"marks": [{"kind": "lost_edits", "at_s": 1, "acknowledged_s": 6}]}, {"lost writes": [6]}),
+        ("invalid", {"marks": [{"kind": "duplicated", "at_s": 1}, None]}, {"wrong data": [1]}),
+        ("invalid", {"lost_writes": 4}, {"lost writes": []}),
+        ("unknown", {"marks": [{"kind": "lost", "at_s": 1}]}, {}),
+    ],
+)
+def test_only_proved_violations_are_marked(verdict, evidence, lanes):
+    found = write_lanes(StoredVerdict(checks=[StoredCheck(verdict=verdict, evidence=evidence)]))
+    assert {lane["name"]: [mark["at_s"] for mark in lane["marks"]] for lane in found} == lanes
+
+
+@pytest.mark.extended
+def test_marks_are_drawn_at_their_times(page, loss, tmp_path):
+    run, acknowledged_s = loss
+    contents = read_contents(run)
+    refuse_from_4_to_7(contents, ["GET /"])
+    show(page, contents, tmp_path)
+    zero, four = (boxes(page, f'#timeline .xtick text:text-is("{at_s} s")')[0] for at_s in (0, 4))
+    zero_x, per_s = zero["x"] + zero["width"] / 2, (four["x"] - zero["x"]) / 4
+
+    def periods(selector: str) -> list[tuple[float, float]]:
+        return [((box["left"] - zero_x) / per_s, (box["right"] - zero_x) / per_s) for box in boxes(page, selector)]
+
+    crosses = periods("#timeline .xy3 .scatterlayer .point")
+    assert [sum(cross) / 2 for cross in crosses] == pytest.approx(acknowledged_s, abs=0.02)
+    assert periods("#timeline .xy3 .barlayer .trace:nth-child(3) .point") == [pytest.approx((4, 7), abs=0.02)]
+    curve = periods("#timeline .xy .scatterlayer :is(.point, .js-line)")
+    assert {(end_s < 4, begin_s > 7) for begin_s, end_s in curve} == {(True, False), (False, True)}
+    expect(page.locator("#failed .badge").first).to_be_visible()
+    expect(page.locator("#passed .badge").first).to_be_hidden()
+    expect(page.locator("#full-text")).to_be_hidden()
+    expect(page.locator("#curve .trace").first).to_be_attached()
+    assert nameless(page) == []
+
+    cross = boxes(page, "#timeline .xy3 .scatterlayer .point")[0]
+    page.mouse.move(cross["x"] + 3, cross["y"] + 3)
+    expect(page.locator("#timeline .hovertext")).to_contain_text(f"{acknowledged_s[0]:.3f} s")
+    page.mouse.down()
+    page.mouse.move(four["x"], cross["y"], steps=3)
+    page.mouse.up()
+    expect(page.locator("#whole-run")).to_be_visible()
+    assert page.evaluate("timeline.layout.xaxis.range") == pytest.approx([1, 4], abs=0.2)
+    page.locator("#whole-run").click()
+    assert page.evaluate("timeline.layout.xaxis.range") == pytest.approx([0, 8], abs=0.2)
+
+
+@pytest.mark.extended
+def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkeypatch):
+    contents, long = read_contents(loss[0]), f"{MARKUP} {'W' * 300} {'word ' * 300}"
+    start_ns, summary = contents.start_ns, summary_of(contents)
+    refuse_from_4_to_7(contents, [f"GET /{number}/{MARKUP * 8}" for number in range(60)])
+    contents.facts["title"] = long
+    contents.faults = [replace(fault(number, number / 100, start_ns), chosen=MARKUP) for number in range(100, 400)]
+    contents.leaders = [Leader(start_ns + at_s * S, name, MARKUP, at_s) for name in "abcde" for at_s in (0, 4)]
+    crowded = replace(
+        summary,
+        headline="THRESHOLD MISSED",
+        reason=long,
+        rows=tuple(replace(row, text=long) for row in summary.rows),
+        next_steps=(long,) * 9,
+        remarks=(Remark("problem", long),) * 9,
+    )
+    monkeypatch.setattr(html, "summary_of", lambda _: crowded)
+    show(page, contents, tmp_path)
+    assert page.locator("img, a").count() == 0
+    expect(page.locator("#timeline")).to_contain_text(f"kill {MARKUP}")
+    page.select_option("#operation", index=1)
+    assert page.evaluate("Math.max(...timeline.data.find(trace => trace.name === 'succeeded').y)") == 10
+    page.locator("#full-text").click()
+    assert page.locator(".lead").evaluate("node => node.scrollHeight <= node.clientHeight + 1")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("missing", ["latency", "faults verdict facts", "latency faults verdict facts"])
+def test_a_partial_run_fits(page, loss, tmp_path, missing):
+    contents, empty = read_contents(loss[0]), Contents(loss[0])
+    show(page, replace(contents, **{name: getattr(empty, name) for name in missing.split()}), tmp_path)
+    assert page.locator("#timeline .xy3 .scatterlayer .point").count() == (3 if missing == "latency" else 0)
