@@ -174,6 +174,23 @@ def checked(packed: Sequence[object]) -> Packed:
     return indices, counts, minimum, maximum, total
 
 
+def without_lowest(packed: Packed, keep: int, up_to_us: float) -> Packed:
+    """Drop the lowest values until `keep` are left, but none above `up_to_us`. Much quicker than unpacking."""
+    indices, counts, _, max_us, sum_us = packed
+    numbers = struct.unpack(f"<{len(counts) // 4}I", counts)
+    surplus = sum(numbers) - keep
+    for place, ((index,), count) in enumerate(zip(struct.iter_unpack("<H", indices), numbers, strict=True)):
+        shift = max((index >> _SUB_BUCKET_HALF_MAGNITUDE) - 1, 0)
+        value_us = (index - (shift << _SUB_BUCKET_HALF_MAGNITUDE)) << shift
+        dropped = min(count, max(surplus, 0)) if value_us <= up_to_us else 0
+        surplus -= dropped
+        sum_us -= dropped * value_us
+        if dropped < count:
+            rest = struct.pack("<I", count - dropped) + counts[4 * place + 4 :]
+            return indices[2 * place :], rest, value_us, max_us, sum_us
+    return b"", b"", HIGHEST_US, 0, 0
+
+
 class HistogramSum:
     """Adds up any number of packed histograms, without unpacking each."""
 

@@ -216,10 +216,11 @@ class LatencyStore:
                 row = (ok, failed, unknown, cancelled), checked(response), checked(service)
                 self._totals[operation].add(row)
                 packed = bursts.get(second, ())
-                with_bursts = (*row, to_bytes(packed, int(second) + exact_ns / NS_PER_S))
-                self._pages.add(operation, at_s, with_bursts)
-                self._quick_failures.add(operation, with_bursts)
-                self.without_response[operation] += sum(burst[1] for burst in packed if burst[0] == Ending.NO_RESPONSE)
+                self._pages.add(operation, at_s, (*row, to_bytes(packed, int(second) + exact_ns / NS_PER_S)))
+                without_response = sum(burst[1] for burst in packed if burst[0] == Ending.NO_RESPONSE)
+                self.without_response[operation] += without_response
+                if not without_response:
+                    self._quick_failures.add(operation, row)
                 if not span:  # written before there were spans
                     self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
         for name, seconds in delta.get("untimed", {}).items():
@@ -369,9 +370,10 @@ class LatencyStore:
         """Return the response times without quick failures, such as refused connections. Timeouts count."""
         times = HistogramSum()
         for name in self._names(operation):
-            has_failures = any(self.outcomes(name)[FAILED:CANCELLED]) or self.without_response[name]
+            hides_failures = self.without_response[name]
             for _, rows in self._pages.by_second([name], start_s, end_s):
                 for row in rows:
+                    has_failures = hides_failures or row[0][FAILED] or row[0][UNKNOWN]
                     times.add(self._quick_failures.removed_from(name, row) if has_failures else row[1])
         return times.histogram()
 
