@@ -83,4 +83,5 @@ function drawPercentiles() {
       unifiedhovertitle: {text: "percentile"}},
     yaxis: timeAxis(curves.flatMap(curve => curve.y))}), options);
 }
-if (document.getElementById("curve")) show(drawPercentiles);
+// After the first screen.
+if (document.getElementById("curve")) addEventListener("load", () => show(drawPercentiles));

@@ -2,7 +2,7 @@
 // Lanes have a fixed height in pixels, and the two panels share the rest.
 "use strict";
 const timeline = document.getElementById("timeline");
-const LANE_PX = 21, TITLE_PX = 26, MARGIN = {l: 88, r: 14, t: 0, b: 22};
+const LANE_PX = 21, TITLE_PX = 28, MARGIN = {l: 88, r: 14, t: 0, b: 22};
 // Refused requests can be far more than the successes, which must stay visible.
 const MOST_TIMES_SUCCESSES = 3;
 let visible = range;
@@ -18,7 +18,7 @@ const tint = (colour, alpha) => `rgba(${css(colour).match(/\w\w/g).map(hex => pa
 // A lane has `bars` or `marks`. The `labels` of a bar are alternatives, of which the first that fits is shown.
 function lanesOf(series) {
   const phases = data.phases.map((phase, i) => ({...phase, hover: phase.name,
-    labels: [phase.name, ...phase.name.split(" ").slice(0, 1)], colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
+    labels: [phase.name, phase.name.split(" ")[0]], colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
   const faults = data.faults.map((fault, place) => {
     const text = shorten(fault.text, 48) + (fault.took_effect ? "" : " (no effect)");
     return {...fault, place, hover: text, labels: fault.took_effect ? [text, fault.kind] : [text, "no effect"],
@@ -27,12 +27,14 @@ function lanesOf(series) {
   const versions = data.side_by_side.map(([from, to]) =>
     ({from, to, hover: "both versions ran", labels: ["old and new"], colour: tint("--unknown", 0.3)}));
   const nodes = [...new Set(data.leaders.map(led => led.leader).filter(Boolean))].sort();
-  const leaders = [...new Set(data.leaders.map(led => led.cluster))].slice(0, 3).map((cluster, _, all) => ({
-    name: all.length > 1 ? shorten(cluster, 11) : "leader",
+  const clusters = [...new Set(data.leaders.map(led => led.cluster))];
+  const hasChanged = cluster => data.leaders.filter(led => led.cluster === cluster).length > 1;
+  const leaders = clusters.filter(hasChanged).slice(0, 3).map(cluster => ({
+    name: clusters.length > 1 ? shorten(cluster, 11) : "leader",
     bars: data.leaders.filter(led => led.cluster === cluster && led.leader).map(led => ({...led, labels: [led.leader],
       hover: `${led.leader} led in term ${led.term}`, colour: tint("--blue", 0.14 + 0.12 * (nodes.indexOf(led.leader) % 3))}))}));
   const outages = data.outages.map(([from, to]) => {
-    const length = to - from < 1 ? duration(1000 * (to - from)) : `${number(to - from)} s`;
+    const length = to - from < 1 ? duration(1000 * (to - from)) : `${(to - from).toFixed(1)} s`;
     return {from, to, hover: "outage", labels: [`outage ${length}`, length], colour: tint("--invalid", 0.4)};
   });
   // One failure among thousands of successes has no height in the panel of requests.
@@ -86,13 +88,29 @@ function drawMarks({name, label, marks}, row, perPixel) {
     : [note(plain(label), {x: left, xshift: 4, y: row, yref: "y3", font: {size: 11, color}})]};
 }
 
-function steps(times, rates, areErrors) {
-  const points = times.flatMap((t, i) => {
-    const begin = t - step / 2, fault = faultIn(t);
-    if (fault === undefined) return [[begin, rates[i]]];
-    return [[begin, areErrors ? Math.min(rates[i], rates[i - 1] ?? 0) : rates[i]], [fault, rates[i]]];
+// Requests are counted by the interval. Next to one without a success, an outage's edge says when the successes were.
+function successPeriod(series, i) {
+  const begin = series.t[i] - step / 2, end = begin + step;
+  const before = series.ok[i - 1] === 0 && data.outages.find(([from, to]) => from < begin && to > begin && to < end);
+  const after = series.ok[i + 1] === 0 && data.outages.find(([from, to]) => from > begin && from < end && to > end);
+  return series.ok[i] && (before || after) ? [before ? before[1] : begin, after ? after[0] : end] : null;
+}
+
+// The corners of a step line. All outcomes get the same times, so that they stack.
+function steps(series, rates) {
+  const points = series.t.flatMap((t, i) => {
+    const begin = t - step / 2, fault = faultIn(t) ?? begin, working = successPeriod(series, i);
+    const [from, to] = working ?? [begin, Infinity];
+    const rateAt = x => {
+      if (rates === series.ok) return x >= from && x < to ? rates[i] : 0;
+      // A rise in failures belongs to the part of the interval that has the outage or the fault.
+      const isHealthy = working ? x >= from && x < to : x < fault;
+      return isHealthy ? Math.min(rates[i], rates[from > begin ? i + 1 : i - 1] ?? 0) : rates[i];
+    };
+    return [...new Set([begin, fault, from, to])].filter(x => x < begin + step - 0.001).sort((a, b) => a - b)
+      .map(x => [x, rateAt(x)]);
   });
-  points.push([times.at(-1) + step / 2, rates.at(-1)]);
+  points.push([series.t.at(-1) + step / 2, rates.at(-1)]);
   return {x: points.map(point => point[0]), y: points.map(point => point[1])};
 }
 
@@ -105,9 +123,9 @@ function title(text, keys, y) {
 }
 
 function drawRequests(series, domain) {
-  const outcomes = [[series.ok, "succeeded", "--blue", 0.4], [series.failed, "failed", "--invalid", 0.8],
+  const outcomes = [[series.ok, "succeeded", "--blue", 0.4], [series.failed, "failed", "--invalid", 0.7],
     [series.unknown, "unknown", "--unknown", 0.7]].filter(([rates], i) => i === 0 || rates.some(Boolean));
-  const traces = outcomes.map(([rates, name, colour, alpha], i) => ({...steps(series.t, rates, i > 0), name,
+  const traces = outcomes.map(([rates, name, colour, alpha]) => ({...steps(series, rates), name,
     yaxis: "y2", mode: "lines", stackgroup: "all", line: {width: 0, shape: "hv"}, fillcolor: tint(colour, alpha),
     hoverinfo: "skip"}));
   const keys = outcomes.map(([, name, colour]) => ["■", name, colour]);
@@ -118,8 +136,10 @@ function drawRequests(series, domain) {
       hovertemplate: `%{y:,.1f}/s ${name}<extra></extra>`});
     keys.push(["┄", timeline.clientWidth < 640 ? name : `${data.rate_counts} ${name}`, colour]);
   }
-  const totals = series.ok.map((ok, i) => ok + series.failed[i] + series.unknown[i]), peak = Math.max(...totals);
-  const usual = Math.max(...series.ok, ...offered);
+  // All users start in the first interval, which may be very short.
+  const scaled = rates => series.t[0] < 0 && rates.slice(1).some(Boolean) ? [0, ...rates.slice(1)] : rates;
+  const totals = scaled(series.ok.map((ok, i) => ok + series.failed[i] + series.unknown[i])), peak = Math.max(...totals);
+  const usual = Math.max(...scaled(series.ok), ...offered);
   const top = 1.08 * (Math.min(Math.max(peak, usual), MOST_TIMES_SUCCESSES * usual || peak) || 1);
   const annotations = [title("Requests", keys, domain[1])];
   if (peak > top)
@@ -137,8 +157,10 @@ const tooltips = (series, yaxis, top, textOf) => ({type: "bar", yaxis, x: series
   hovertext: series.t.map((t, i) => `<b>${period(Math.max(range[0], t - step / 2), t + step / 2)}</b><br>${textOf(i)}`)});
 
 function drawTimes(series, domain, heightPx) {
-  const t = placed(series.t), columns = [["p50", "--blue"], ["p99", "--orange"], ["max", "--grey"]];
-  const yaxis = timeAxis([...series.p50, ...series.max], Math.max(2, Math.floor(heightPx / 17)));
+  const t = placed(series.t).map((middle, i) => successPeriod(series, i)?.reduce((from, to) => (from + to) / 2) ?? middle);
+  const columns = [["p50", "--blue"], ["p99", "--orange"], ["max", "--grey"]]
+    .filter(([name]) => name !== "max" || series.max.some((ms, i) => ms > series.p99[i]));
+  const yaxis = timeAxis([...series.p50, ...series.max], Math.max(2, Math.floor(heightPx / 22)));
   const traces = columns.map(([name, colour]) => line(t, series[name], name, css(colour),
     {hovertemplate: "", hoverinfo: "skip", ...name === "max" && {mode: "markers"}})).reverse();
   traces.push(tooltips(series, "y", 10 ** yaxis.range[1], i => series.max[i] === null ? "no response time"
