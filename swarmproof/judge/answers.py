@@ -168,6 +168,8 @@ def _follows_from(finding: Finding, cause: Finding) -> bool:
         subjects = {finding.subject, cause.subject} - {""}
         is_general = finding.effect == UNKNOWN and finding.kind in RULES  # such as a load that tested no invariant
         return finding.check != cause.check and (is_general or len(subjects) < 2) and not finding.loss
+    if finding.effect == INVALID and finding.question in (REPLIES, DATA) and cause.question != DATA:
+        return False  # no outage excuses a wrong result
     # A remedy of its own, such as a login for the reader, shows a cause of its own, unless the service is down.
     has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
     is_separate = has_remedy and finding.question in (REPLIES, DATA) and cause.kind not in DEATHS

@@ -108,9 +108,11 @@ KINDS: Final[dict[str, Kind]] = {
 #: For the check of a plugin.
 DEFAULT_KIND: Final = Kind(REPLIES, _EXAMPLE, "see with --details what the check lacks, and run again")
 
-_OF_FAILURES: Final = frozenset(
+#: What stays unknown if nothing answers.
+_UNANSWERED: Final = frozenset({UNREAD_DATA, "protocol", "durability", "queue", "set", "counter", DUPLICATES})
+_OF_FAILURES: Final = _UNANSWERED | (
     {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
-    | {NOTHING_EXAMINED, UNREAD_DATA, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE}
+    | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE}
 )
 _UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY})
@@ -119,7 +121,9 @@ _OF_OUTAGES: Final = DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds
 
 #: For a kind that fails a run, the kinds that it brings about. Of two that are equally bad, the earlier is the cause.
 SYMPTOMS: Final[dict[str, frozenset[str]]] = {
-    rules.UNFINISHED_RUN: frozenset({DAMAGED_RECORDS, UNREAD_DATA}),
+    rules.UNFINISHED_RUN: _UNANSWERED | {DAMAGED_RECORDS},
+    rules.LOST_WORKER: frozenset({rules.GENERATOR_TROUBLE}),
+    "targets": frozenset({"faults"}),
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),
     services.BROKEN_VERSION: _OF_OUTAGES | {services.LATE_SERVICE, services.RESTART, services.UNHEALTHY},
@@ -129,6 +133,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
     services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},
     **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
+    **dict.fromkeys((load.FAILED_ASSERT, load.SCRIPT_EXCEPTION), frozenset({"protocol"})),
     "protocol": frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     services.UNREPLACED_CHILD: frozenset({services.CRASHED_CHILD}),
     STALLED_LEDGER: frozenset({UNTESTED_INVARIANTS}),

@@ -22,6 +22,7 @@ from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Ch
 NAME = "linearizability"
 
 _KEYS_NAMED = 3
+_NO_OPERATION = "check the store's address and login against the errors of the failed requests"
 
 #: Findings that name the fault are shown before those that only say that something is impossible.
 _TELLING = frozenset({ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN})
@@ -37,7 +38,7 @@ def stale_words(reads: int, oldest_ns: int) -> str:
 def check(case: Case) -> Check:
     if not len(case.history):
         if case.expects_history():
-            return Check(NAME, UNKNOWN, "the store was loaded but the history is empty")
+            return Check(NAME, UNKNOWN, "the store was loaded but the history is empty", next_step=_NO_OPERATION)
         return Check(NAME, NOT_APPLICABLE, "no key-value operations in this run")
     skipped = int(case.history.stale.sum())
     left_out = [f"the order of {plural(skipped, 'read')} that asked for possibly stale data"] if skipped else []
@@ -94,5 +95,5 @@ def check_of_search(case: Case, name: str, result: Linearizability | Sequential,
         first = f"{unknown[0]}: {result.unknown[min(result.unknown)]}"
         verdict, reason = UNKNOWN, f"{len(unknown)} of {plural(len(keys), 'key')} could not be decided; {first}"
     elif not case.linearizability.operations:
-        verdict, reason = UNKNOWN, "no key-value operation was answered"
+        return Check(name, UNKNOWN, "no key-value operation was answered", evidence, next_step=_NO_OPERATION)
     return Check(name, verdict, reason, evidence, invalid_keys=invalid, unknown_keys=unknown)
