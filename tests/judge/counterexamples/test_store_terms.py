@@ -70,6 +70,7 @@ def test_best_effort_is_not_called_a_remedy() -> None:
 def test_what_a_dead_leader_had_not_passed_on() -> None:
     history = [*appends(1, 4.8, 4.9), *appends(6, node=2), *finals("1;6;")]
     assert told(case(history, (0, "n1"), (5.1, None), (5.7, "n2"))) == {
+        "next_step": "try synchronous_standby_names = 'ANY 1 (n1,n2,n3)'",
         "sentence": "2 acknowledged INSERTs are gone: they were committed on n1 and never reached n2, which was "
         f"promoted after 0.7 s. `{SETTING}` prevents it.",
         "page": PAGE,
@@ -125,7 +126,7 @@ def test_what_was_not_on_the_disk_when_the_power_failed() -> None:
     for after, cause in (((5.2, "n1"), gone), ((5.2, "n2"), other)):  # n2 lost its power, too
         found = case(history, (0, "n1"), (5.1, None), after, fault="power", target=target)
         found.faults[0].chosen = "n1, n2, n3"
-        assert told(found) == {"sentence": f"{cause} `fsync = on` prevents it."}
+        assert told(found) == {"sentence": f"{cause} `fsync = on` prevents it.", "next_step": "try fsync = on"}
     found.facts["targets"][0]["advice"]["lost write"] = {"setting": SETTING}
     assert told(found) == {"sentence": other}, "with asynchronous replication a sync at n1 is not enough"
     replicated = told(case(history, (0, "n1"), (5.1, None), (5.7, "n2"), fault="power", target=target))
@@ -147,7 +148,10 @@ def test_updates_that_were_overwritten_without_any_fault() -> None:
     assert told(found) is None, "the fault may have taken it"
     found.faults = []
     sentence = "1 acknowledged write is gone without any fault, replaced by a concurrent write to its key"
-    assert told(found) == {"sentence": f"{sentence} (lost update). `FOR UPDATE` prevents it."}
+    assert told(found) == {
+        "sentence": f"{sentence} (lost update). `FOR UPDATE` prevents it.",
+        "next_step": "try FOR UPDATE",
+    }
     alone = case([*both, *finals("a;b;")], (0, "n1"))
     alone.faults = []
     assert told(alone) is None, "nobody wrote when c was written"
