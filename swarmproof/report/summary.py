@@ -104,7 +104,7 @@ class _Writer:
         return Summary(result.headline, result.colour, redact(reason), rows, steps, remarks)
 
     def _state(self, finding: Finding) -> str:
-        self._stated.add(finding.sentence)
+        self._stated.update(found.sentence for found in (finding, *finding.consequences) if found.kind == finding.kind)
         return finding.sentence
 
     def _problem(self, question: Question) -> Finding | None:

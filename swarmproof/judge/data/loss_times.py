@@ -16,7 +16,7 @@ _LOST: Final = ("lost", "lost_edits", "came_back", "wrong_contents")
 #: Losses lead up to a fault if the last is so recent: in seconds or, with slow users, in mean pauses between writes.
 _RECENT_S: Final = 2.0
 _RECENT_PAUSES: Final = 3
-_ENDINGS: Final = {"kill": "was killed", "term": "was stopped", "power": "lost power"}
+_VERBS: Final = {"kill": "was killed", "term": "was stopped", "pause": "was paused", "power": "lost power"}
 
 
 def with_loss_times(check: Check, case: Case) -> Check:
@@ -33,10 +33,9 @@ def with_loss_times(check: Check, case: Case) -> Check:
     if sum(mark["count"] for mark in marks) == lost and (found := _fault_of(marks, pause_s, case)):
         fault, before_s = found
         loss = replace(loss, fault=fault.title, fault_kind=fault.kind, before_s=before_s)
-        when = f" around the fault {fault.title}"
-        if before_s is not None and fault.kind in _ENDINGS:
-            ending = _ENDINGS[fault.kind]
-            when = f" when {fault.victims} {ending.replace('was', 'were') if ',' in fault.victims else ending}"
+        when = f" at the time of the fault {fault.title!r}"
+        if verb := _VERBS.get(fault.kind):
+            when = f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
     if check.findings:
         return stating(check, loss=loss)
     acknowledged = facts.get("acknowledged", acknowledged) if check.family else acknowledged  # without a ledger's edits
