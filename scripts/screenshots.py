@@ -1,7 +1,7 @@
 """The pictures in README.md and docs/, from real runs. Needs chromium, and the servers of the example shop.
 
 python -m scripts.screenshots                  # writes docs/images/*.png, in about ten minutes
-python -m scripts.screenshots live ledger      # only these, of: live, ledger, explore, capacity
+python -m scripts.screenshots live ledger      # only these, of: live, ledger, report, explore, capacity
 """
 
 import json
@@ -53,7 +53,8 @@ locustfile = "visitor.py"
 """
 #: Picture -> the command, the page that it writes, and the height to show.
 RESULTS = {
-    "ledger": (["run", str(SHOP / "lost-orders.toml")], "report.html", 1100),
+    "ledger": (["run", str(SHOP / "lost-orders.toml")], "report.html", 800),
+    "report": (["run", "demo"], "report.html", 800),
     "explore": (["explore", str(SHOP / "lost-orders.toml"), "--max-runs", "7"], "summary.html", 800),
     "capacity": (["capacity", "queue.toml", "--threshold", "p99 < 200ms"], "summary.html", 1000),
 }
@@ -121,7 +122,7 @@ def result_picture(name: str) -> None:
         visitor = capacity.LOCUSTFILE.format(module="swarmproof", user="FastHttpUser", think_s=0)
         Path(folder, "visitor.py").write_text(visitor)
         subprocess.run([sys.executable, "-m", "swarmproof", *arguments], cwd=folder, env=env, check=False)
-        with chromium(Path(folder, "profile"), viewport={"width": 1280, "height": height}) as browser:
+        with chromium(Path(folder, "profile"), viewport={"width": 1366, "height": height}) as browser:
             page = browser.page()
             page.goto(min(Path(folder).glob(f"runs/*/{file}")).as_uri(), wait_until="networkidle")
             picture(page, name)

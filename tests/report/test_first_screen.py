@@ -162,6 +162,8 @@ def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkey
         next_steps=(long,) * 9,
         remarks=(Remark("problem", long),) * 9,
     )
+    contents.faults[0].chosen = "n" * 100
+    contents.faults[0].healed_ns = start_ns + 3 * S // 2  # too short for that label
     monkeypatch.setattr(html, "summary_of", lambda _: crowded)
     show(page, contents, tmp_path)
     assert page.locator("img, a").count() == 0

@@ -7,7 +7,21 @@ from typing import Any
 
 from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 from swarmproof.records.storage.appending import Appender
+from swarmproof.records.storage.json_record import JsonRecord
 from swarmproof.records.storage.salvage import note_damage
+
+
+class ProgressLine(JsonRecord):
+    """The totals in a line that the reports use."""
+
+    elapsed_s: float | None = None
+    users: int | None = None
+    workers: int = 0
+    cancelled: int = 0
+    #: The arrivals of an open load.
+    issued: int | None = None
+    dropped: int | None = None
+    unissued: int | None = None
 
 
 class ProgressWriter:

@@ -1,9 +1,10 @@
 """The report sections on the targets' processes, the load generator and the circuit breakers."""
 
 from collections.abc import Iterable
-from typing import Any, Final
+from typing import Final
 
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.progress import ProgressLine
 from swarmproof.records.run.run_info import FinalRead, TargetInfo
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
@@ -50,9 +51,9 @@ def _final_read(read: FinalRead | None) -> str:
 
 def generator_section(contents: Contents) -> str:
     """Whether the load generator kept up, "" when it said nothing."""
-    last = contents.progress[-1] if contents.progress else {}
+    last = ProgressLine.from_json(contents.progress[-1] if contents.progress else {})
     # Of a run that still goes on, the arrivals so far stand in its progress.
-    so_far = LoadInfo(issued=last.get("issued"), dropped=last.get("dropped"), unissued=last.get("unissued"))
+    so_far = LoadInfo(issued=last.issued, dropped=last.dropped, unissued=last.unissued)
     rows = list(_generator_rows(contents, last))
     words = generator_texts((so_far | contents.info.load).to_json())
     if not rows and not words:
@@ -60,16 +61,16 @@ def generator_section(contents: Contents) -> str:
     return render("generator.html", rows=rows, lines=words)
 
 
-def _generator_rows(contents: Contents, last: dict[str, Any]) -> Iterable[tuple[str, str]]:
+def _generator_rows(contents: Contents, last: ProgressLine) -> Iterable[tuple[str, str]]:
     users = contents.info.load.users
-    peak = max((line["users"] for line in contents.progress if isinstance(line.get("users"), int)), default=None)
-    workers = max((line["workers"] for line in contents.progress if isinstance(line.get("workers"), int)), default=0)
+    lines = list(map(ProgressLine.from_json, contents.progress))
+    peak = max((line.users for line in lines if line.users is not None), default=None)
+    workers = max((line.workers for line in lines), default=0)
     if peak is not None:
         where = f" in {workers} worker processes" if workers else " in one process"
         asked = f" (of {users} requested)" if users not in (None, peak) else ""
         yield "users", f"{peak}{asked}{where}"
-    cancelled = last.get("cancelled")
-    if isinstance(cancelled, int) and cancelled:
+    if cancelled := last.cancelled:
         yield "cancelled", f"{some(cancelled, 'request')} in flight when the run ended (not counted)"
 
 

@@ -34,7 +34,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
     times_s += [end_s for *_, end_s in phases]
     times_s += [_load_end_s(contents, series)] if series else [fault["to"] for fault in faults]
     return {
-        "range": [min(0.0, *times_s), max(1.0, *times_s)] if times_s else None,
+        "range": _range(times_s) if times_s else None,
         "phases": [{"name": name, "from": begin_s, "to": end_s} for name, begin_s, end_s in phases],
         "leaders": leader_ribbon(contents),
         "faults": faults,
@@ -45,6 +45,12 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "arrivals": arrivals(contents),
         "rate_counts": contents.info.load.rate_counts,
     }
+
+
+def _range(times_s: list[float]) -> tuple[float, float]:
+    """A time long before the load, as in a damaged record, must not squeeze the rest."""
+    end_s = max(1.0, *times_s)
+    return min([0.0, *(at_s for at_s in times_s if at_s > -end_s)]), end_s
 
 
 def _load_end_s(contents: Contents, series: dict[str, dict[str, list[float | None]]]) -> float:

@@ -14,9 +14,9 @@ from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.rates import parse_stages, rate_at
 from swarmproof.records.run.leadership import Leader
+from swarmproof.records.run.progress import ProgressLine
 from swarmproof.records.steps import tracked
 from swarmproof.report.contents import Contents
-from swarmproof.report.json_values import is_number
 from swarmproof.report.wording import node
 
 #: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
@@ -57,17 +57,19 @@ def arrivals(contents: Contents) -> dict[str, list[float]]:
         stages = parse_stages(contents.info.load.rate)
     except ValueError:
         return {}
-    lines = [line for line in contents.progress if is_number(line.get("elapsed_s")) and is_number(line.get("dropped"))]
-    lines = lines[:: max(1, len(lines) // MAX_POINTS)]
+    lines = map(ProgressLine.from_json, contents.progress)
+    totals = [
+        (line.elapsed_s, line.dropped) for line in lines if line.elapsed_s is not None and line.dropped is not None
+    ]
+    totals = totals[:: max(1, len(totals) // MAX_POINTS)]
     found: dict[str, list[float]] = {"t": [], "offered": [], "dropped": []}
-    for before, line in itertools.pairwise([{"elapsed_s": 0.0, "dropped": 0}, *lines]):
-        took_s = line["elapsed_s"] - before["elapsed_s"]
-        if took_s <= 0:
+    for (begin_s, earlier), (end_s, dropped) in itertools.pairwise([(0.0, 0), *totals]):
+        if end_s <= begin_s:
             continue
-        middle_s = (line["elapsed_s"] + before["elapsed_s"]) / 2
+        middle_s = (begin_s + end_s) / 2
         found["t"].append(round(middle_s, 3))
         found["offered"].append(round(rate_at(stages, middle_s), 2))
-        found["dropped"].append(round(max(0.0, (line["dropped"] - before["dropped"]) / took_s), 2))
+        found["dropped"].append(round(max(0.0, (dropped - earlier) / (end_s - begin_s)), 2))
     return found if found["t"] else {}
 
 
@@ -190,6 +192,7 @@ def fault_bands(contents: Contents) -> list[dict[str, Any]]:
                     fault, rows.get(str(fault.id), {}), contents.elapsed_s(fault.requested_ns), end_s
                 ),
                 "text": f"{fault.kind} {fault.chosen or fault.target}",
+                "kind": fault.kind,
                 "took_effect": fault.took_effect,
             }
         )

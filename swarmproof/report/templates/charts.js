@@ -38,7 +38,7 @@ for (const event of ["beforeprint", "afterprint"])
 function faultBands(y0 = 0, y1 = 1) {
   const path = data.faults.filter(f => f.took_effect).map(f => `M${f.from},${y0}V${y1}H${f.to}V${y0}Z`).join("");
   return path ? [{type: "path", path, xref: "x", yref: "paper", layer: "below", fillcolor: css("--band"),
-    fillrule: "nonzero", line: {width: 1, color: css("--band")}}] : [];
+    fillrule: "nonzero", line: {width: 0}}] : [];
 }
 const axis = more => ({gridcolor: css("--grid"), linecolor: css("--line"), zeroline: false, automargin: true,
   tickfont: {size: 11, color: css("--soft")}, ...more});

@@ -5,6 +5,8 @@ const timeline = document.getElementById("timeline");
 const LANE_PX = 21, TITLE_PX = 28, MARGIN = {l: 88, r: 14, t: 0, b: 22};
 // Refused requests can be far more than the successes, which must stay visible.
 const MOST_TIMES_SUCCESSES = 3;
+// For leaders, and as many for faults.
+const MOST_LANES = 3;
 let visible = range;
 
 const ruler = document.createElement("canvas").getContext("2d");
@@ -19,32 +21,48 @@ const tint = (colour, alpha) => `rgba(${css(colour).match(/\w\w/g).map(hex => pa
 function lanesOf(series) {
   const phases = data.phases.map((phase, i) => ({...phase, hover: phase.name,
     labels: [phase.name, phase.name.split(" ")[0]], colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
-  const faults = data.faults.map((fault, place) => {
-    const text = shorten(fault.text, 48) + (fault.took_effect ? "" : " (no effect)");
-    return {...fault, place, hover: text, labels: fault.took_effect ? [text, fault.kind] : [text, "no effect"],
-      colour: tint(fault.took_effect ? "--orange" : "--grey", 0.45)};
-  });
   const versions = data.side_by_side.map(([from, to]) =>
     ({from, to, hover: "both versions ran", labels: ["old and new"], colour: tint("--unknown", 0.3)}));
-  const nodes = [...new Set(data.leaders.map(led => led.leader).filter(Boolean))].sort();
-  const clusters = [...new Set(data.leaders.map(led => led.cluster))];
-  const hasChanged = cluster => data.leaders.filter(led => led.cluster === cluster).length > 1;
-  const leaders = clusters.filter(hasChanged).slice(0, 3).map(cluster => ({
-    name: clusters.length > 1 ? shorten(cluster, 11) : "leader",
-    bars: data.leaders.filter(led => led.cluster === cluster && led.leader).map(led => ({...led, labels: [led.leader],
-      hover: `${led.leader} led in term ${led.term}`, colour: tint("--blue", 0.14 + 0.12 * (nodes.indexOf(led.leader) % 3))}))}));
+  return [{name: "phases", bars: phases}, ...leaderLanes(), ...faultLanes(), {name: "versions", bars: versions},
+    failureLane(series)].filter(lane => lane.bars.length).concat(data.writes);
+}
+
+function leaderLanes() {
+  const distinct = key => [...new Set(data.leaders.map(led => led[key]))];
+  const nodes = distinct("leader").filter(Boolean), clusters = distinct("cluster");
+  const bar = led => ({...led, labels: [led.leader], hover: `${led.leader} led in term ${led.term}`,
+    colour: tint("--blue", 0.14 + 0.12 * (nodes.indexOf(led.leader) % 3))});
+  return clusters.map(cluster => data.leaders.filter(led => led.cluster === cluster))
+    .filter(periods => periods.length > 1).slice(0, MOST_LANES)
+    .map(periods => ({name: clusters.length > 1 ? shorten(periods[0].cluster, 11) : "leader",
+      bars: periods.filter(led => led.leader).map(bar)}));
+}
+
+// Faults that overlap get further lanes.
+function faultLanes() {
+  const lanes = Array.from({length: MOST_LANES}, (_, i) => ({name: i ? "" : "faults", bars: []}));
+  data.faults.forEach((fault, place) => {
+    const text = shorten(fault.text, 48) + (fault.took_effect ? "" : " (no effect)");
+    const lane = lanes.find(({bars}) => !(bars.at(-1)?.to > fault.from)) ?? lanes.at(-1);
+    lane.bars.push({...fault, place, hover: text, labels: [text, fault.took_effect ? fault.kind : "no effect"],
+      colour: tint(fault.took_effect ? "--orange" : "--grey", 0.45)});
+  });
+  return lanes;
+}
+
+function failureLane(series) {
   const outages = data.outages.map(([from, to]) => {
     const length = to - from < 1 ? duration(1000 * (to - from)) : `${(to - from).toFixed(1)} s`;
     return {from, to, hover: "outage", labels: [`outage ${length}`, length], colour: tint("--invalid", 0.4)};
   });
   // One failure among thousands of successes has no height in the panel of requests.
-  const failures = placed(series?.t ?? []).flatMap((t, i) => {
+  const ticks = placed(series?.t ?? []).flatMap((t, i) => {
     const isInOutage = outages.some(({from, to}) => from < series.t[i] + step / 2 && to > series.t[i] - step / 2);
-    return series.failed[i] + series.unknown[i] > 0 && !isInOutage
-      ? [{from: t, to: t, hover: "requests failed", when: `at about ${number(t)} s`, labels: [], colour: css("--invalid")}] : [];
+    if (isInOutage || !(series.failed[i] || series.unknown[i])) return [];
+    const [hover, colour] = series.failed[i] ? ["failed requests", "--invalid"] : ["unknown outcomes", "--unknown"];
+    return [{from: t, to: t, hover, when: `at about ${number(t)} s`, labels: [], colour: css(colour)}];
   });
-  return [{name: "phases", bars: phases}, ...leaders, {name: "faults", bars: faults}, {name: "versions", bars: versions},
-    {name: "failures", bars: [...outages, ...failures]}].filter(lane => lane.bars.length).concat(data.writes);
+  return {name: "failures", bars: [...outages, ...ticks]};
 }
 
 const note = (text, more) => ({text, showarrow: false, xanchor: "left", yanchor: "middle", borderpad: 0,
