@@ -29,6 +29,8 @@ from swarmproof.report.text.lines import (
     check_lines,
     explanation_lines,
     failed_lines,
+    labelled,
+    load_lines,
     race_lines,
     result_lines,
 )
@@ -143,7 +145,9 @@ def _show(verdict: Verdict, contents: Contents, printer: Printer, *, with_report
             printer.evidence(text)
         for problem in verdict.harness_problems:
             printer.error(problem)
-        for _, text in [*failed_lines(contents.failures), *result_lines(contents.result), ("", "")]:
+        measured = failed_lines(contents.failures) + load_lines(contents.load)
+        notes = [("", labelled("note", note)) for note in contents.warnings]
+        for _, text in [*measured, *notes, *result_lines(contents.result), ("", "")]:
             printer.result(text)
     print_lines(answer_lines(contents, with_report=with_report), printer.out)
 

@@ -66,6 +66,7 @@ class Explanation(JsonRecord):
 
     sentence: str = ""
     page: str = ""
+    next_step: str = ""
 
 
 class Coverage(JsonRecord):

@@ -88,6 +88,7 @@ class _Writer:
     def __init__(self, contents: Contents, result: Result, decision: Decision) -> None:
         self._contents, self._stored, self._result = contents, contents.stored, result
         self._decision, self._answers = decision, decision.answers
+        self._invariants = [repr(name) for check in self._stored.checks if (name := check.facts.invariant) is not None]
         self._stated: set[str] = set()
 
     def summary(self) -> Summary:
@@ -119,7 +120,7 @@ class _Writer:
         return f"unknown, because the test was not sound ({text})" if is_unproven else text
 
     def _why_valid(self) -> str:
-        names = [repr(check.facts.invariant) for check in self._stored.checks if check.facts.invariant is not None]
+        names = self._invariants
         held = f"the invariant{'s' if names[1:] else ''} {name_some(names, _NAMED)} held" if names else ""
         claim, has_recovered = self._claim(), self._answers[RECOVERY].value is Value.YES
         story = "" if claim else fault_story(self._contents, has_recovered=has_recovered)
@@ -140,7 +141,8 @@ class _Writer:
                 more = f"; {some(others, 'more ledger')} passed too" if others > 0 else ""
                 weaker = f" (claim: {claim.claim})" if claim.claim == self._stored.claims else ""
                 return f"{self._state(finding)}{weaker if claim.stated else ' (default claim)'}{more}"
-        return ""
+        data = self._answers[DATA]  # the first releases did not record claims
+        return data.sentence if data.value is Value.YES and not self._invariants else ""
 
     def _clients(self) -> str:
         answer = self._answers[REPLIES]
@@ -152,7 +154,7 @@ class _Writer:
 
     def _lost(self) -> str:
         answer, kept = self._answers[DATA], kept_text(self._stored)
-        if losses := losses_by_check(self._stored, answer.findings):
+        if losses := losses_by_check(self._contents, answer.findings):
             for name in list(losses)[:_NAMED]:
                 stated = [found for found in answer.findings if (found.check, found.effect) == (name, INVALID)]
                 self._stated.update(found.sentence for found in stated[:1])
@@ -166,8 +168,10 @@ class _Writer:
             return f"not checked: {answer.sentence}"
         if answer.value is Value.UNKNOWN:
             return self._qualified(DATA, kept or "nothing wrong was found")
-        has_invariants = any(check.facts.invariant is not None for check in self._stored.checks)
-        return kept or ("not counted: only invariants looked at the data" if has_invariants else answer.sentence)
+        uncounted = (
+            "not counted: only invariants looked at the data" if self._invariants else f"none: {answer.sentence}"
+        )
+        return kept or uncounted
 
     def _recovery(self) -> str:
         answer, measured = self._answers[RECOVERY], recovery_text(self._contents)
@@ -176,7 +180,8 @@ class _Writer:
             # The problem may be that of a service which the requests do not need.
             return f"{text}; {measured}" if measured and self._stored.check("liveness").verdict == VALID else text
         if answer.value is Value.NOT_ASKED:
-            return f"not tested: {answer.sentence}"
+            is_skipped = injected(self._contents) and not answer.findings  # as by the first releases
+            return "not checked" if is_skipped else f"not tested: {answer.sentence}"
         passed = next(found.sentence for found in answer.findings if found.effect == VALID and found.examined)
         return self._qualified(RECOVERY, measured or passed)
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from swarmproof.core.listing import name_some
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, IN_TURN
 from swarmproof.judge.outages.recovery import length_text
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
 from swarmproof.report.numbers import count, duration, times_of
 from swarmproof.report.stored_verdict import ExampleOperation
@@ -71,7 +71,8 @@ def node(name: Any) -> str:
 def what_happened(fault: FaultRecord, at_s: float) -> str:
     """``leader n1 killed at 10.0 s``, ``latency=60ms applied to the links of n2 at 14.0 s``."""
     chosen = node(fault.chosen) or fault.target or "target"
-    leader = fault.target == "leader" or (bool(fault.chosen) and node(fault.before.get("leader")) == chosen)
+    led_by = node(Leadership.from_json(fault.before).leader)
+    leader = fault.target == "leader" or (bool(fault.chosen) and led_by == chosen)
     who = f"leader {chosen}" if leader and chosen != "leader" else chosen
     if "from=" in fault.how and fault.kind != "command" and not fault.deploy and fault.target != chosen:
         who = f"{fault.target} ({chosen})"
@@ -80,7 +81,7 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
         return f"{fault.kind} of {who} at {at_s:.1f} s"
     if "{how}" not in known and re.search(r"\b(from|signal|command|env|image|migrate)=", fault.how):
         known += " with {how}"
-    cut_s = fault.figures.get("cut_s")
+    cut_s = fault.times.cut_s
     if cut_s is not None:
         known = known.replace("{who}", f"{{who}} partitioned for {cut_s:.2f} s, then", 1)
     # Not with str.format: names are the user's, and may hold braces.
@@ -97,20 +98,21 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
         why = fault.error_line or fault.observed
         return [f"it did not take effect{': ' + why if why else ''}"]
     parts: list[str] = []
-    leader, term = node(fault.after.get("leader")), fault.after.get("term")
-    new_leader_s = fault.figures.get("new_leader_s")
+    after = Leadership.from_json(fault.after)
+    leader, term = node(after.leader), after.term
+    new_leader_s = fault.times.new_leader_s
     if new_leader_s is not None:
         parts.append(f"{leader or 'a new leader'} leads{f' term {term}' if term else ''} after {new_leader_s:.2f} s")
-    first_ack_s = fault.figures.get("first_ack_s")
+    first_ack_s = fault.times.first_ack_s
     if first_ack_s is not None:
         parts.append(f"first acknowledged write after {first_ack_s:.2f} s")
-    says_all, away_s = fault.kind in _SAYS_ALL, fault.figures.get("away_s")
+    says_all, away_s = fault.kind in _SAYS_ALL, fault.times.away_s
     if says_all and new_leader_s is None and away_s is not None:  # what was seen of the others has it
         parts.insert(0, f"restarted after {away_s:.2f} s{_when_ready(fault)}")
     seen = effect_of(fault)
     if seen and not (parts and says_all) and not fault.deploy:  # a deploy has lines of its own
         parts.insert(0, seen)
-    if (exit_s := fault.figures.get("exit_s")) is not None:
+    if (exit_s := fault.times.exit_s) is not None:
         parts.insert(0, f"exited after {exit_s:.2f} s")
     if fault.error:
         parts.append(fault.error_line)
@@ -121,20 +123,20 @@ def _when_ready(fault: FaultRecord) -> str:
     if fault.healed_ns is None or fault.effect_ns is None or fault.error or fault.kind in IN_TURN:
         return ""
     ready_s = (fault.healed_ns - fault.effect_ns) / 1e9
-    return f", ready after {ready_s:.2f} s" if ready_s > (fault.figures.get("away_s") or 0) else ""
+    return f", ready after {ready_s:.2f} s" if ready_s > (fault.times.away_s or 0) else ""
 
 
 def _what_clients_saw(fault: FaultRecord) -> list[str]:
     if fault.not_recovered:
         return [f"{name_some(fault.not_recovered, 1)} had not recovered when the load ended"]
-    recovery_s = fault.figures.get("recovery_s")
-    outage_s, at_least_s = fault.figures.get("outage_s"), fault.figures.get("outage_at_least_s")
+    recovery_s = fault.times.recovery_s
+    outage_s, at_least_s = fault.times.outage_s, fault.times.outage_at_least_s
     if recovery_s and outage_s and outage_s < recovery_s - IN_FLIGHT_S:
         return [
             f"the longest outage lasted {length_text(at_least_s, outage_s)}",
             f"all requests recovered within {recovery_s:.2f} s",
         ]
-    if recovery_s is None or (recovery_s <= (fault.figures.get("first_ack_s") or -1) + _SAME_MOMENT_S):
+    if recovery_s is None or (recovery_s <= (fault.times.first_ack_s or -1) + _SAME_MOMENT_S):
         return []
     if recovery_s and fault.kind in IN_TURN:  # a duration, not a time since the fault began
         return [f"the longest outage lasted {length_text(at_least_s, recovery_s)}"]
@@ -156,7 +158,7 @@ def fault_summary(contents: "Contents", fault: FaultRecord) -> str:
     if not elections:
         return line
     last = elections[-1]
-    what = "further election" if fault.figures.get("new_leader_s") is not None else "election"
+    what = "further election" if fault.times.new_leader_s is not None else "election"
     what = f"{len(elections)} {what}s, the last" if len(elections) > 1 else what
     cluster = f" of {last.cluster}" if len({one.cluster for one in contents.leaders}) > 1 else ""
     term, after_s = f" term {last.term}" if last.term else "", (last.at_ns - fault.requested_ns) / 1e9
@@ -167,7 +169,7 @@ def further_elections(contents: "Contents", fault: FaultRecord) -> list[Leader]:
     """The elections between this fault and the next, except the one that the fault's record has."""
     later = (one.requested_ns for one in contents.faults if one.took_effect and one.requested_ns > fault.requested_ns)
     until_ns = min(later, default=math.inf)
-    known = node(fault.after.get("leader")) if fault.figures.get("new_leader_s") is not None else None
+    known = node(Leadership.from_json(fault.after).leader) if fault.times.new_leader_s is not None else None
     current: dict[str, tuple[str, int]] = {}
     elections = []
     for change in contents.leaders if fault.took_effect else ():

@@ -9,6 +9,7 @@ from swarmproof.records.run import old_texts
 from swarmproof.records.run.deploys import Deploy
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 from swarmproof.records.storage.appending import append_text
+from swarmproof.records.storage.json_record import JsonRecord
 from swarmproof.records.storage.salvage import parsed_lines
 
 # The figures of a `link` fault with the toxic `status` or `replace`.
@@ -32,6 +33,26 @@ NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", 
 #: For stored runs whose records lack these traits.
 DEADLY: Final = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
 _SLOWING: Final = frozenset({"slow-fsync", "cpu-limit"})
+
+
+class FaultTimes(JsonRecord):
+    """The `figures` of a fault that reports show. None means not measured."""
+
+    cut_s: float | None = None
+    exit_s: float | None = None
+    away_s: float | None = None
+    new_leader_s: float | None = None
+    first_ack_s: float | None = None
+    recovery_s: float | None = None
+    outage_s: float | None = None
+    outage_at_least_s: float | None = None
+
+
+class Leadership(JsonRecord):
+    """A fault's `before` or `after`. The leader is a name or a number."""
+
+    leader: str | int | None = None
+    term: int | None = None
 
 
 @dataclass(slots=True)
@@ -84,6 +105,10 @@ class FaultRecord:
     @property
     def slows(self) -> bool:
         return self.only_slows or self.kind in _SLOWING
+
+    @property
+    def times(self) -> FaultTimes:
+        return FaultTimes.from_json(self.figures)
 
     @property
     def effect(self) -> str:

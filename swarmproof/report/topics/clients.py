@@ -26,7 +26,7 @@ def clients_text(contents: Contents, replies: Value) -> str:
     parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
     if total.unknown:
         parts.append(f"{count(total.unknown)} had an unknown outcome")
-    if wrong := sum(number for (kind, _), number in contents.violations.items() if kind not in INFORMATIONAL):
+    if wrong := wrong_replies(contents):
         parts.append(f"{some(wrong, 'reply')} {'was' if wrong == 1 else 'were'} wrong")
     elif replies is Value.NO:
         parts.append("at least one reply was wrong")
@@ -35,6 +35,10 @@ def clients_text(contents: Contents, replies: Value) -> str:
     if contents.response_times is None:
         contents.response_times = _response_times(contents)
     return "; ".join(filter(None, [", ".join(parts), contents.response_times]))
+
+
+def wrong_replies(contents: Contents) -> int:
+    return sum(number for (kind, _), number in contents.violations.items() if kind not in INFORMATIONAL)
 
 
 def _response_times(contents: Contents) -> str:

@@ -4,22 +4,34 @@ from collections.abc import Iterator, Sequence
 
 from swarmproof.judge.answers import Finding, LostWrites
 from swarmproof.judge.verdict import INVALID
+from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import at_most, count, some
 from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
+from swarmproof.report.topics.recovery import injected
 
 
-def losses_by_check(verdict: StoredVerdict, findings: Sequence[Finding]) -> dict[str, str]:
+def losses_by_check(contents: Contents, findings: Sequence[Finding]) -> dict[str, str]:
     """By check, a text such as `22 of 145, all acknowledged in the 0.8 s before the kill`."""
     timed = {finding.check: finding.loss for finding in findings if finding.loss}
-    counting = [check for check in verdict.checks if check.facts.acknowledged_writes is not None]
+    counting = [check for check in contents.stored.checks if check.facts.acknowledged_writes is not None]
     texts: dict[str, str] = {}
     for check in counting:
-        if check.verdict == INVALID and (text := ", and ".join(_counts(check, timed.get(check.name)))):
+        if check.verdict == INVALID and (
+            text := ", and ".join(_counts(check, timed.get(check.name), "" if texts else _fault_period(contents)))
+        ):
             texts.setdefault(check.name, f"{check.ledger.ledger or check.name}: {text}" if counting[1:] else text)
     return texts
 
 
-def _counts(check: StoredCheck, loss: LostWrites | None) -> Iterator[str]:
+def _fault_period(contents: Contents) -> str:
+    faults = injected(contents)
+    if len(faults) != 1 or faults[0].healed_ns is None:
+        return ""
+    begin_s, end_s = contents.fault_at_s(faults[0]), contents.elapsed_s(faults[0].healed_ns)
+    return f" (the fault lasted from {begin_s:.1f} to {end_s:.1f} s)"
+
+
+def _counts(check: StoredCheck, loss: LostWrites | None, fault_period: str) -> Iterator[str]:
     facts, ledger = check.facts, check.ledger
     lost, total = (
         (ledger.lost, ledger.acknowledged) if ledger.ledger else (facts.lost_writes, facts.acknowledged_writes)
@@ -34,7 +46,7 @@ def _counts(check: StoredCheck, loss: LostWrites | None) -> Iterator[str]:
     ]
     edits += [f"{some(ledger.wrong_contents, 'entry')} with wrong contents"] if ledger.wrong_contents else []
     if lost:
-        when = _when(check, loss, lost)
+        when = _when(check, loss, lost, fault_period)
         among = count(total or 0) if when and not edits else some(total or 0, "write")
         yield f"{'at least ' if facts.lost_at_least else ''}{count(lost)} of {among}{when}"
     yield from edits
@@ -44,7 +56,7 @@ def _counts(check: StoredCheck, loss: LostWrites | None) -> Iterator[str]:
         yield twice if lost or edits else f"{kept}, but {twice}"
 
 
-def _when(check: StoredCheck, loss: LostWrites | None, lost: int) -> str:
+def _when(check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: str) -> str:
     if loss and loss.before_s is not None:
         fault = {"kill": "kill", "pause": "pause", "partition": "partition", "power": "power cut"}
         when = f"in the {at_most(max(loss.before_s, 0.1))} before the {fault.get(loss.fault_kind, 'fault')}"
@@ -55,7 +67,7 @@ def _when(check: StoredCheck, loss: LostWrites | None, lost: int) -> str:
     if len(times_s) < len(marks):  # earlier releases, and writes that were found without an acknowledgement
         verb, times_s = "sent", [mark.at_s for mark in marks]
     first, last = f"{min(times_s):.1f}", f"{max(times_s):.1f}"
-    return f", {verb} {first if first == last else f'{first} to {last}'} s into the run"
+    return f", {verb} {first if first == last else f'{first} to {last}'} s into the run{fault_period}"
 
 
 def kept_text(verdict: StoredVerdict) -> str:
@@ -69,9 +81,10 @@ def kept_text(verdict: StoredVerdict) -> str:
         "edit": sum(ledger.changes or 0 for ledger in ledgers),
         "deletion": sum(ledger.deletions or 0 for ledger in ledgers),
     }
+    where = f" in {len(ledgers)} ledgers" if ledgers[1:] else ""
     unchecked = sum(totals.values()) - losses.acknowledged
     if unchecked < 0 or not (totals["edit"] or totals["deletion"] or unchecked):
-        return f"{none} of {count(losses.acknowledged)} {losses.what}"
+        return f"{none} of {count(losses.acknowledged)} {losses.what}{where}"
     *others, last = [some(number, noun) for noun, number in totals.items() if number] or ["0 writes"]
     listed = f"{', '.join(others)} and {last}" if others else last
-    return f"{none} of {listed}" + (f" ({count(unchecked)} of them could not be checked)" if unchecked else "")
+    return f"{none} of {listed}{where}" + (f" ({count(unchecked)} of them could not be checked)" if unchecked else "")

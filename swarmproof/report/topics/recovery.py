@@ -29,7 +29,7 @@ def recovery_time(contents: Contents) -> RecoveryTime:
     if recorded := contents.stored.check("liveness").facts.recovery:
         return recorded
     faults = injected(contents)
-    times_s = [time_s for fault in faults if (time_s := fault.figures.get("recovery_s")) is not None]
+    times_s = [time_s for fault in faults if (time_s := fault.times.recovery_s) is not None]
     return RecoveryTime(after_s=None if any(fault.not_recovered for fault in faults) else max(times_s, default=None))
 
 
@@ -75,5 +75,5 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
 
 
 def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:
-    away_s = fault.figures.get("away_s")
+    away_s = fault.times.away_s
     return fault.healed_ns is not None and away_s is not None and away_s <= time_s

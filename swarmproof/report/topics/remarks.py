@@ -7,12 +7,14 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
+from swarmproof.judge.observations.rules import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.records.measurements.evidence import USERS_DIED
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
+from swarmproof.report.topics.clients import wrong_replies
 from swarmproof.report.topics.failures import Failure, cut, failures_of
 from swarmproof.report.topics.generator import busy_seconds_text
 
@@ -28,16 +30,20 @@ class Remark(NamedTuple):
 def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = ()) -> list[Remark]:
     """Return them by importance. `untold` are the causes that neither the headline nor an answer has stated."""
     problems = result.decision.problems if result.decision else []
+    load = contents.info.load
     is_script_blamed = any(finding.check == "user code" for finding in problems)
+    # A wrong reply also fails its request, and the protocol's finding has stated it.
+    are_failures_stated = problems and 0 < wrong_replies(contents) == sum(row.count or 0 for row in load.errors)
+    untold = [finding for finding in untold if not (are_failures_stated and finding.kind == FAILED_REQUESTS)]
     texts = {
         "problem": _by_kind([finding for finding in untold if finding.effect != NOTED]),
         "exit": [result.exit_note],
         "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
-        "failed": [_failed_requests(contents.info.load)],
+        "failed": [] if are_failures_stated else [_failed_requests(load)],
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
-        "script": [] if is_script_blamed else [_exceptions(contents.info.load)],
-        "cause": [check.explanation.sentence for check in contents.stored.checks],
+        "script": [] if is_script_blamed else [_exceptions(load)],
+        "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
         "note": list(_notes(contents, result)),
     }
     ranked = [
