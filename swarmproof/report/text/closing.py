@@ -92,12 +92,13 @@ def _aligned(label: str, text: str) -> str:
 
 
 def _shortened(text: str, list_chars: int) -> str:
-    """Put a text on one line. A long list loses whole clauses but not its last, and a long quotation its middle."""
+    """Put a text on one line. A long list loses whole clauses, and a long quotation its middle."""
     text = " ".join(text.split())
-    *ends, last = list(_clause_ends(text)) or [0]
-    if len(text) > list_chars and ends:
-        kept = max(1, sum(end + len(text) - last <= list_chars - _COUNT_CHARS for end in ends))
-        text = f"{text[: ends[kept - 1]]}; [{len(ends) + 1 - kept} more (--details)]{text[last:]}"
+    if len(text) > list_chars and (ends := list(_clause_ends(text))):
+        last = text[ends.pop() :] if len(text) - ends[-1] < WIDTH else ""  # it may be the advice, or a count
+        if ends:
+            kept = max(1, sum(end + len(last) + _COUNT_CHARS <= list_chars for end in ends))
+            text = f"{text[: ends[kept - 1]]}; {len(ends) + 1 - kept} more (--details){last}"
     if len(text) > _MAX_CHARS:
         head, tail = re.sub(r" \S{0,30}$", "", text[:WIDTH]), re.sub(r"^\S{0,30} ", "", text[-WIDTH // 2 :])
         text = f"{head} [{len(text) - len(head + tail)} more characters (--details)] {tail}"
