@@ -235,4 +235,7 @@ def test_what_prevents_it_is_told_in_the_store_s_terms(tmp_path: Path) -> None:
         "operations": [{"node": "n1", "steps": [append("a", 1)]}, {"node": "n3", "steps": [read("a", 1), read("b")]}],
     }
     told = explain_transactions(Case.of_run(run), example)
-    assert told == {"sentence": "Transactions that only read were answered by n3. `the primary` prevents it."}
+    assert told == {
+        "sentence": "Transactions that only read were answered by n3. `the primary` prevents it.",
+        "next_step": "try the primary",
+    }
