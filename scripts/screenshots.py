@@ -11,7 +11,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.request
 from pathlib import Path
 from typing import Any
@@ -86,7 +85,7 @@ def picture(page: Page, name: str) -> None:
 
 
 def tell(page: Page, address: str) -> None:
-    """One test from the form to its report, with a picture wherever there is something to see."""
+    """One test from the form to its verdict, with a picture wherever there is something to see."""
     page.goto(address)
     page.get_by_label("Thresholds").fill("recovery < 10s; fail_ratio < 0.05")
     picture(page, "start-form")
@@ -104,12 +103,6 @@ def tell(page: Page, address: str) -> None:
     page.get_by_role("button", name="Dark").click()
     expect(page.get_by_role("button", name="Run again")).to_be_enabled(timeout=120_000)
     picture(page, "live-dark")
-    page.get_by_role("button", name="Dark").click()
-    page.set_viewport_size({"width": 1280, "height": 1400})
-    page.goto(f"{address}/swarmproof/report")
-    page.wait_for_load_state("networkidle")
-    time.sleep(1.0)
-    picture(page, "report")
 
 
 def result_picture(name: str) -> None:

@@ -54,9 +54,10 @@ def _range(times_s: list[float]) -> tuple[float, float]:
 
 
 def _load_end_s(contents: Contents, series: dict[str, dict[str, list[float | None]]]) -> float:
-    """Requests that were in flight can end after the load."""
-    last_point_s = next(iter(series.values()))["t"][-1] or 0.0
-    return max(contents.latency.span().end_s - zero_of(contents), last_point_s)
+    """Return the end of the load, or the last point if all its requests ended after that."""
+    end_s = contents.latency.span().end_s - zero_of(contents)
+    middles_s = [at_s or 0.0 for at_s in next(iter(series.values()))["t"][-2:]]
+    return end_s if end_s > sum(middles_s) / len(middles_s) else middles_s[-1]
 
 
 def write_lanes(verdict: StoredVerdict) -> list[dict[str, Any]]:
