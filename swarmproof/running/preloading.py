@@ -11,7 +11,8 @@ from typing import Final
 #: The templates that the report of nearly every run needs.
 _TEMPLATES: Final = (
     *("run.html", "base.html", "macros.html", "generator.html", "page.css", "charts.js"),
-    *("services.html", "service_charts.html", "targets.html", "ledgers.html"),
+    *("first_screen.html", "first_screen.js", "timeline.js", "checks.html"),
+    *("services.html", "targets.html", "ledgers.html"),
 )
 
 
