@@ -115,7 +115,7 @@ _OF_FAILURES: Final = _UNANSWERED | (
     | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE}
 )
 _UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
-_OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY})
+_OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY, rules.LATE_RECOVERY})
 DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
 _OF_OUTAGES: Final = DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds", RECOVERY_LIMIT}
 

@@ -24,6 +24,7 @@ OPEN_OUTAGE: Final = "open outage"
 LASTING_OUTAGE: Final = "lasting outage"
 UNPROVEN_RECOVERY: Final = "unproven recovery"
 NO_RECOVERY: Final = "no recovery"
+LATE_RECOVERY: Final = "late recovery"
 WEAK_THRESHOLD: Final = "weak threshold"
 UNUSED_TOLERANCE: Final = "unused tolerance"
 DIVERGED_NODES: Final = "diverged nodes"
@@ -105,11 +106,19 @@ RULES: Final[dict[str, Rule]] = {
     ),
     NO_RECOVERY: Rule(
         RECOVERY,
-        "No success between a fault and its deadline",
+        "No success between a fault and its deadline, and no recovery later",
         INVALID,
         tolerances=("unrecovered",),
         is_always_listed=True,
         next_step=FIND_OUTAGE,
+    ),
+    LATE_RECOVERY: Rule(
+        RECOVERY,
+        "A request name worked again, but only after the deadline",
+        INVALID,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        next_step="raise recovery_within_s if that is acceptable",
     ),
     # Thresholds and tolerances.
     WEAK_THRESHOLD: Rule(

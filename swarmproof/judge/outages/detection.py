@@ -79,6 +79,11 @@ class Outage:
         self.periods = self.downtime = [(part.begin_s, part.end_s) for part in self.incidents]
 
     @property
+    def is_late(self) -> bool:
+        """Whether it missed the deadline, and recovered afterwards."""
+        return self.state is State.FAILS and self.has_ended
+
+    @property
     def longest_s(self) -> float:
         """The most that a single outage can have lasted; 0 without one."""
         return float(max((end - begin for begin, end in self.downtime), default=0))

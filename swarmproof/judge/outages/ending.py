@@ -82,7 +82,7 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
         late = wait(Wait.RECOVERY, [name for name, is_back in missed if not is_back], LATE_WATCH_S)
         return late if late.names and times_late_recovery and not late.is_capped else None
     # Under a fault that stays, no amount of failures convicts.
-    cap_s = MAX_CLOSING_S if last.healed_s < now_s else LATE_WATCH_S
+    cap_s = MAX_CLOSING_S if last.healed_s < now_s and not _stands_still(closing.whole) else LATE_WATCH_S
     doubts = {name: outage for name, outage in last.outages.items() if outage.state is State.OPEN}
     unended = [incident.name for incident in found.unplanned if not incident.has_ended and incident.was_tried]
     if names := [name for name in (*doubts, *unended) if not requests.expects_no_recovery(name)]:
@@ -114,6 +114,13 @@ def _missed(found: Outages) -> Iterator[tuple[str, bool]]:
         is_lasting = not incident.has_ended and incident.at_least_s >= requests.bound_s
         if is_lasting and incident.symptom in (FAILED, HUNG) and not requests.expects_no_recovery(incident.name):
             yield incident.name, False
+
+
+def _stands_still(whole: Availability) -> bool:
+    """Whether no request has ended for long, as when all users wait for a server that hangs."""
+    last_s = whole.latency.newest_second() or whole.begin_s
+    missing = sum(whole.usual) * (whole.end_s - last_s) / max(whole.usual_until - whole.begin_s, 1)
+    return whole.end_s - last_s >= LATE_WATCH_S and missing >= ENOUGH
 
 
 def _lacking(closing: Closing, deadline_s: float, bound_s: float) -> Iterator[str]:

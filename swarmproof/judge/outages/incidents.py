@@ -66,7 +66,8 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
         if name in pools or len(subjects) <= FAMILY or sum(line.outcomes()) >= BUSY:
             found += _given_up(name, line, demand)
     suspicions = [incident for incident in found if incident.is_suspicion]
-    found = narrowed([incident for incident in found if not incident.is_suspicion], filter(is_witness, pooled))
+    proven = [_since_fault(incident, faults_s) for incident in found if not incident.is_suspicion]
+    found = narrowed(proven, filter(is_witness, pooled))
     streams = latency.evidence.streams
     for stall in (stall for name in streams.by_name for stall in find_stalls(streams, name)):
         if not demand.was_late(int(stall.begin_s), int(stall.end_s)):
@@ -89,6 +90,12 @@ def is_witness(incident: Incident) -> bool:
     """Whether it is an outage that can bound others. A brief one of many names may be that of one alone."""
     is_vague = incident.is_partial and incident.is_suspicion
     return incident.symptom in (FAILED, HUNG) and incident.at_least_s >= HANGS_S and not is_vague
+
+
+def _since_fault(outage: Incident, faults_s: Sequence[float]) -> Incident:
+    """A name that was first sent after a fault was not down before it."""
+    earlier_s = [at_s for at_s in faults_s if outage.is_cold_start and at_s <= outage.first_s]
+    return replace(outage, begin_s=max([outage.begin_s, *earlier_s]))
 
 
 def _outages(
@@ -127,6 +134,7 @@ def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iter
     """Yield an outage of several `names`, unless it consists of steps of the script that always fail or are slow."""
     first, stop = int(outage.series_s), int(outage.last_s) + 2
     better = usual = unknown = 0
+    involved = []
     for name in names:
         if outage.symptom == FAILED:
             ok, *failed, _ = latency.outcomes(name)
@@ -140,6 +148,7 @@ def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iter
             times = merge([latency.histogram(name, RESPONSE, None, first + 1), latency.histogram(name, RESPONSE, stop)])
             others, is_better = times.total, longest_us >= HANG_FACTOR * times.percentile_us(50)
         if took_part:
+            involved.append(name)
             unknown += not others
             better += bool(others) and is_better
             usual += bool(others) and not is_better
@@ -149,7 +158,7 @@ def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iter
         yield outage
     # Among rare names, a second without a success is common, so one slow step would look like a hang.
     elif outage.symptom == FAILED or outage.name == ALL_NAMES:
-        yield replace(outage, is_suspicion=True)
+        yield replace(outage, name=involved[0] if len(involved) == 1 else outage.name, is_suspicion=True)
 
 
 def _never_worked(name: str, line: Availability, demand: Demand) -> Iterator[Incident]:

@@ -166,7 +166,7 @@ class Run(NamedTuple):
     closing_s: float
 
 
-def play(requests: Iterable[Request], users: int, seed: int, run_time_s: float = 0, backoff: float = 0.25) -> Run:
+def play(requests: Iterable[Request], users: int, seed: int, run_time_s: float = 0, backoff: float = 0.5) -> Run:
     """Reveal each request when it ends. To save time, the pauses between two questions grow by `backoff`."""
     world = World(seed).kill(FAULT_S, HEAL_S)
     store = LatencyStore(None, world.ns(0))

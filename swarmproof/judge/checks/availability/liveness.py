@@ -14,13 +14,14 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
+from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
@@ -82,20 +83,22 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     untimed = [name for name in working if latency.untimed(name, since_s) and not latency.responses(name, since_s)]
     working = [name for name in working if name not in untimed and _shows_recovery(latency, name, since_s)]
 
-    observations = list(outages_module.of_impacts(impacts, end_s))
+    observations = sorted(outages_module.of_impacts(case), key=lambda found: found.kind == LATE_RECOVERY)
     unrecovered = [found for found in observations if found.kind in outages_module.DECISIVE]
-    if decisive := {found.subject: worst[found.subject] for found in unrecovered if not accounting.explanation(found)}:
-        verdict, reason = _verdict_on_names(decisive, last, end_s)
+    if decisive := {found.subject for found in unrecovered if not accounting.explanation(found)}:
+        verdict, reason = _verdict_on_names(case, decisive)
     elif unrecovered:
         names = sorted({found.subject for found in unrecovered})
         verdict, reason = VALID, f"{name_some(names)} did not recover, which is tolerated"
     elif working:
         if shortage := case.outages.closing.shortage:
-            observations.append(Observation(UNPROVEN_RECOVERY, "", shortage))
+            observations.append(Observation(UNPROVEN_RECOVERY, "", _undecided(case, shortage)))
         when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
         verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
     else:
         verdict, reason = UNKNOWN, "no previously successful request got a response after the last fault"
+        later = Advised(reason, "inject the fault later, when requests have succeeded", in_full=reason)
+        reason = _undecided(case, reason) if by_name else later
         observations += [Observation(UNPROVEN_RECOVERY, "", reason)] if by_name else []
 
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
@@ -105,15 +108,17 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         evidence |= writes.evidence
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
         if is_worse:
-            kind = NO_RECOVERY if writes.verdict == INVALID else UNPROVEN_RECOVERY
+            kind = LATE_RECOVERY if "first_write_after_s" in writes.evidence else NO_RECOVERY
+            kind = kind if writes.verdict == INVALID else UNPROVEN_RECOVERY
             observations.append(Observation(kind, "writes", writes.reason))
-            is_worse = not accounting.explanation(observations[-1])
+            is_worse = not accounting.explanation(observations[-1]) and (kind, verdict) != (LATE_RECOVERY, INVALID)
         if is_worse or (writes.verdict == VALID and not by_name):
             verdict, reason = writes.verdict, writes.reason
         if verdict != VALID and not decisive:
             brief = reason
-    for ledger in unrecovered_ledgers(case, impacts) if verdict == VALID else ():
+    for ledger, was_tried in _open_ledgers(case, impacts) if verdict == VALID else ():
         text = f"writes to {ledger} had not recovered when the load ended"
+        text = _undecided(case, text if was_tried else f"no write to {ledger} was sent after the last heal")
         observations.append(Observation(OPEN_OUTAGE, ledger, text))
         if not accounting.explanation(observations[-1]):
             verdict, reason, brief = UNKNOWN, text, text
@@ -124,6 +129,10 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
     result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, observations=tuple(observations))
     return replace(result, not_checked=tuple(_not_checked(case, latency, worst, untimed)))
+
+
+def _undecided(case: Case, sentence: str) -> str:
+    return Advised(sentence, outages_module.how_to_decide(case), in_full=sentence)
 
 
 def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], untimed: list[str]) -> Iterator[str]:
@@ -182,14 +191,31 @@ def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
     }
 
 
-def _verdict_on_names(outages: dict[str, Outage], last: Impact, end_s: float) -> tuple[str, str]:
-    """Return the verdict on the names that did not recover, and the reason of the worst."""
-    worst = max(outages.values(), key=lambda outage: (outage.state is State.FAILS, bool(outage.script_cause)))
-    why = outages_module.why_unrecovered(worst, last, end_s)
-    names = [name for name, outage in outages.items() if outages_module.why_unrecovered(outage, last, end_s) == why]
-    if (probe_s := last.fault.figures.get("probe_ack_s")) is not None:
-        why += f" (the supervisor's probe write succeeded after {probe_s:.1f} s)"
-    return INVALID if worst.state is State.FAILS else UNKNOWN, f"{name_some(names)} {why}"
+def _verdict_on_names(case: Case, names: set[str]) -> tuple[str, str]:
+    """Return the verdict on these names, which did not recover in time, and the reason of the worst."""
+    found = [
+        (name, impact, outage)
+        for impact in case.impacts
+        for name, outage in impact.outages.items()
+        if name in names and outage.state in (State.FAILS, State.OPEN)
+    ]
+
+    def severity(entry: tuple[str, Impact, Outage]) -> tuple[bool, bool, bool, float]:
+        _, impact, outage = entry
+        return (
+            outage.state is State.FAILS,
+            not outage.is_late,
+            bool(outage.script_cause),
+            outage.last_s - impact.healed_s,
+        )
+
+    _, impact, worst = max(found, key=severity)
+    why = outages_module.why_unrecovered(case, impact, worst)
+    alike = {name for name, cause, outage in found if outages_module.why_unrecovered(case, cause, outage) == why}
+    reason = sentence = f"{name_some(sorted(alike))} {why.sentence}"
+    if (probe_s := impact.fault.figures.get("probe_ack_s")) is not None:
+        reason += f" (the supervisor's probe write succeeded after {probe_s:.1f} s)"
+    return INVALID if worst.state is State.FAILS else UNKNOWN, Advised(sentence, why.next_step, in_full=reason)
 
 
 def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
@@ -236,13 +262,17 @@ def check_writes(case: Case, bound_s: float) -> Check | None:
         return Check(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it", evidence)
     if not tried:
         when = "after the last heal" if not after.any() else f"in the {bound_s:g} s after the last heal"
-        return Check(NAME, UNKNOWN, f"no write was tried {when}", evidence)
+        reason = f"no write was tried {when}"
+        more = Advised(reason, "add users, or let them write more often", in_full=reason)
+        return Check(NAME, UNKNOWN, _undecided(case, reason) if watched_s < bound_s else more, evidence)
     if watched_s < bound_s and not len(done):
         reason = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
-        return Check(NAME, UNKNOWN, reason, evidence)
+        return Check(NAME, UNKNOWN, _undecided(case, reason), evidence)
     reason = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
     if case.latency and case.workloads == [LEDGER] and (cause := case.impacts[-1].script_cause(case.latency, "")):
         return Check(NAME, UNKNOWN, f"{reason}, but {cause.omission.value}", evidence)
+    if len(done):
+        return Check(NAME, INVALID, prefixed("writes ", outages_module.late_recovery(took_s, bound_s)), evidence)
     return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
 
 
@@ -262,10 +292,19 @@ def _writes(case: Case) -> tuple[Ints, Ints, Bools]:
 
 def unrecovered_ledgers(case: Case, impacts: Sequence[Impact]) -> list[str]:
     """Return the names of the ledgers whose writes succeeded once, and failed, hung or ceased after a fault."""
+    return [name for name, _ in _open_ledgers(case, impacts)]
+
+
+def _open_ledgers(case: Case, impacts: Sequence[Impact]) -> Iterator[tuple[str, bool]]:
+    """Yield each of those, and whether it failed until the last heal or the end of the load."""
     ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
     if LEDGER in case.events.others:
         ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
-    return [name for name, ledger in ledgers.items() if _is_unrecovered(case, impacts, *ledger.writes.times())]
+    for name, ledger in ledgers.items():
+        sent, acknowledged, failed = ledger.writes.times()
+        if _is_unrecovered(case, impacts, sent, acknowledged, failed):
+            healed_s = impacts[-1].healed_s
+            yield name, healed_s >= case.outages.requests.end_s or bool(np.any(failed >= healed_s * NS_PER_S))
 
 
 def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowledged: Ints, failed: Ints) -> bool:

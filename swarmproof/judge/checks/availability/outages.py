@@ -3,8 +3,10 @@
 import heapq
 import math
 from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
@@ -12,6 +14,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import (
     FAILED_REQUESTS,
     LASTING_OUTAGE,
+    LATE_RECOVERY,
     NO_RECOVERY,
     OPEN_OUTAGE,
     OUTAGE,
@@ -19,12 +22,14 @@ from swarmproof.judge.observations.rules import (
     UNPROVEN_RECOVERY,
 )
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.detection import IN_TURN, Impact, Outage, State
+from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
+from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.phases import ABORTED, BY_HAND
 
 #: The key of the unplanned outages in the check's evidence.
 EVIDENCE: Final = "unplanned_outages"
@@ -36,19 +41,24 @@ _UNRECOVERED: Final = {
     (False, False): UNPROVEN_RECOVERY,
     (False, True): OPEN_OUTAGE,
 }
-DECISIVE: Final = frozenset(_UNRECOVERED.values())
+DECISIVE: Final = frozenset({*_UNRECOVERED.values(), LATE_RECOVERY})
 
 
-def of_impacts(impacts: Sequence[Impact], load_end_s: float) -> Iterator[Observation]:
+def of_impacts(case: Case) -> Iterator[Observation]:
     """Yield the outage of each request name after each fault."""
-    for impact in impacts:
+    for impact in case.impacts:
         for name, outage in impact.outages.items():
             begin_s = outage.periods[0][0] if outage.periods else impact.begin_s
             end_s = max(outage.end_s, begin_s)
             if outage.state in (State.FAILS, State.OPEN):
                 kind = _UNRECOVERED[outage.state is State.FAILS, outage.has_resumed]
-                text = f"{name} {why_unrecovered(outage, impacts[-1], load_end_s)}"
-                yield Observation(kind, name, text, _ns(begin_s), _ns(end_s))
+                why = why_unrecovered(case, impact, outage)
+                found = Observation(
+                    kind, name, f"{name} {why.sentence}", _ns(begin_s), _ns(end_s), next_step=why.next_step
+                )
+                # `overload` tolerates a late recovery only of a name that had worked in between.
+                is_late = outage.is_late and not Accounting(case).explanation(found)
+                yield replace(found, kind=LATE_RECOVERY) if is_late else found
             elif outage.periods:
                 # It recovered in time, although the next success may have come after the deadline.
                 end_s = min(end_s, impact.deadline_s - 1e-3)
@@ -56,19 +66,72 @@ def of_impacts(impacts: Sequence[Impact], load_end_s: float) -> Iterator[Observa
                 yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s), len(outage.periods))
 
 
-def why_unrecovered(outage: Outage, last: Impact, load_end_s: float) -> str:
-    """Return a clause about a name that did not recover, or is not known to have."""
-    if outage.script_cause:
-        return f"did not recover in time, but {outage.script_cause.omission.value}"
+def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
+    """Return a clause about a name that did not recover in time, or is not known to have."""
+    last, end_s = case.impacts[-1], case.outages.requests.end_s
+    if cause := outage.script_cause:
+        text = f"did not recover in time, but {cause.omission.value}"
+        return Advised(text, "let the script connect and log in again after a lost connection", in_full=text)
+    alike = [
+        other for other in impact.outages.values() if other.state is State.FAILS and other.is_late == outage.is_late
+    ]
+    if outage.is_late:
+        # Of rare names, the next success says little about when the server was back.
+        back_s = max(min(other.end_s for other in alike), *(other.last_s for other in alike))
+        return late_recovery(back_s - impact.healed_s, impact.bound_s)
     if outage.state is State.FAILS:
-        return f"did not recover: still failing or unanswered {last.bound_s:g} s after the heal"
-    if load_end_s >= last.deadline_s:
-        return (
-            f"{outage.reason or 'failed or hung'}, and too few later requests show a recovery; run the load for longer"
-        )
-    when = f"{load_end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
-    when = when if load_end_s > last.healed_s else "before the fault was healed"
-    return f"had not recovered when the load ended, {when}"
+        after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
+        seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after the heal"
+        step = "see in the server's log why it still fails"
+        if end_s < impact.deadline_s + LATE_WATCH_S and not outage.has_resumed and case.info.ending.cap_s is None:
+            step += f"; if it may only be slow, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
+        return Advised(f"did not recover: {seen}", step)
+    if end_s >= last.deadline_s:
+        return Advised(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", how_to_decide(case))
+    when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
+    when = when if end_s > last.healed_s else "before the fault was healed"
+    return Advised(f"had not recovered when the load ended, {when}", how_to_decide(case))
+
+
+def late_recovery(after_s: float, bound_s: float) -> Advised:
+    """Return the clause about a recovery that came so long after the heal."""
+    return Advised(
+        f"recovered {after_s:.1f} s after the heal, later than the deadline of {bound_s:g} s",
+        f"if that is acceptable, set recovery_within_s = {_rounded_up(1.25 * after_s)} under [evidence]",
+    )
+
+
+def how_to_decide(case: Case) -> str:
+    """Return the next step for a run whose requests leave the recovery from its last fault open."""
+    last, end_s = case.impacts[-1], case.outages.requests.end_s
+    is_automatic = case.info.ending.cap_s is not None
+    if case.info.ending.cause in (BY_HAND, ABORTED):
+        return "let the load run until the recovery is decided"
+    if any(fault.get("every") for fault in case.info.stored_plan.fault) and end_s < last.deadline_s:
+        return f"choose a -t that ends the load {last.bound_s + MIN_CLOSING_S:g} s after a heal, or list single faults"
+    if last.healed_s >= end_s and is_automatic:
+        return "give the fault an end, with `for` or `restart`, or add --tolerate unrecovered"
+    if is_automatic or end_s >= last.deadline_s + MAX_CLOSING_S:
+        return "add users, or inject the fault later, so that more requests can be compared"
+    if last.healed_s >= end_s:  # the heal may have been brought forward, so its time says too little
+        return f"leave out the run time, or let the load last {last.bound_s + LATE_WATCH_S:g} s beyond the heal"
+    until_s = last.deadline_s + MAX_CLOSING_S
+    if end_s < last.deadline_s:
+        whole = case.outages.closing.whole
+        needed_s = WANTED * (last.begin_s - whole.begin_s) / max(whole.usual.ok, 1)
+        until_s = min(until_s, last.deadline_s + MIN_CLOSING_S + needed_s)
+    return _run_until(case, until_s)
+
+
+def _run_until(case: Case, at_s: float) -> str:
+    seconds, load = _rounded_up(case.seconds(_ns(at_s))), case.info.load
+    if load.has_shape or load.stages_s:
+        return f"let the {'load shape' if load.has_shape else 'stages of the rate'} last {seconds} s"
+    return f"use -t {seconds}s" + ", or leave out the run time" * bool(case.impacts)
+
+
+def _rounded_up(seconds: float) -> int:
+    return 5 * math.ceil(seconds / 5)
 
 
 def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observation]:
@@ -80,9 +143,9 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             if incident.symptom == FAILED:
                 if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
                     continue
-                text += f"; if that is expected, add --tolerate 'failures{{{name}}}'"
+                text = Advised(text, f"if that is expected, add --tolerate 'failures{{{name}}}'")
         elif incident.symptom == IDLE:
-            text += f"; if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'"
+            text = Advised(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
         elif cause := _script_cause(case, incident):
             text += f", but {cause.omission.value}"
         elif not incident.has_ended:
@@ -91,6 +154,8 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             until_s = min([incident.last_s, case.outages.requests.end_s, *pending])
             if until_s - min(incident.first_s, incident.series_s) >= case.recovery_bound_s:
                 kind, text = LASTING_OUTAGE, f"{text}, past the deadline of {case.recovery_bound_s:g} s"
+            else:
+                text = Advised(text, _run_until(case, incident.end_s + case.recovery_bound_s), in_full=text)
         yield Observation(kind, name, text, _ns(min(incident.first_s, incident.last_s)), _ns(incident.last_s))
 
 
@@ -192,7 +257,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield period_s, describe_unconfirmed(period_s)
     if shortage := case.outages.closing.shortage:
-        yield math.inf, shortage
+        yield math.inf, Advised(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:
         name, is_expected = incident.name, incident.name in settled
         if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
@@ -201,11 +266,12 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         if not incident.has_ended and incident.symptom in (FAILED, SILENT):
             yield math.inf, f"{text}, and too few later requests show a recovery"
             continue
-        text += f" for up to {incident.length_s:.0f} s, which may have been an outage"
-        if incident.is_doubtful and not is_expected:
-            yield math.inf, f"{text}; if it is expected, add --tolerate 'outages{{{name}}}'"
-        else:
-            yield incident.length_s, text
+        from_s, to_s = (max(case.seconds(_ns(at_s)), 0) for at_s in (incident.begin_s, incident.end_s))
+        text += f" for up to {incident.length_s:.0f} s (from {from_s:.0f} s), which may have been an outage"
+        step = "" if is_expected else f"if it is expected, add --tolerate 'outages{{{name}}}'"
+        if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
+            step = f'if the users are only slow to start, set warm_up = "{_rounded_up(1.25 * to_s)}s" under [load]'
+        yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Advised(text, step)
 
 
 def _severity(incident: Incident) -> tuple[bool, bool, float]:
