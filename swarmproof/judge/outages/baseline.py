@@ -14,8 +14,8 @@ _KEPT: Final = 0.8
 #: So many successes in a row are no luck for such a server, and so many none for one that fails every second request.
 ENOUGH: Final = math.ceil(math.log(LUCK, _KEPT))
 IN_A_ROW: Final = math.ceil(math.log(LUCK, 0.5))
-#: With less `support`, such a server is half again as likely as one that has recovered.
-_DOUBTFUL: Final = math.log(1.5, _KEPT)
+#: Odds in favour of such a server that leave a doubt, if nothing failed in the baseline and if something did.
+_DOUBTFUL_ODDS: Final = (1.5, 4.0)
 #: A smaller rise in the share of failures is for the `fail_ratio` threshold.
 MIN_SHARE: Final = 0.02
 
@@ -51,7 +51,8 @@ def shows_recovery(baseline: Counts, closing: Counts) -> bool:
         return closing.share <= tolerated_share(baseline) and support(baseline, closing) > 0
     half_lost = (1 + baseline.share) / 2
     is_better_than_half = closing.share < half_lost and _deviance(closing, half_lost) > _LUCKY_G
-    return closing.share < _raised(baseline.share) or (is_better_than_half and support(baseline, closing) > _DOUBTFUL)
+    least = math.log(_DOUBTFUL_ODDS[baseline.failed > 0], _KEPT)
+    return closing.share < _raised(baseline.share) or (is_better_than_half and support(baseline, closing) > least)
 
 
 def support(baseline: Counts, closing: Counts) -> float:

@@ -5,20 +5,22 @@ Without a fault, the first seconds are the baseline, and a first failure after t
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from itertools import pairwise
 from typing import Final
 
-from swarmproof.judge.outages.availability import HANGS_S, Availability, Sign, count_of
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, LUCK, Counts, chance_of, shows_recovery
-from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, only_slows
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, State, only_slows
 from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
+from swarmproof.records.measurements.bursts import Ending
 
 _BASELINE_WITHOUT_FAULT_S: Final = 10
+_UNLIKELY: Final = 1e-3
 #: An outage after so long a time without one is no relapse.
 _STABLE_S: Final = 30
 
@@ -29,6 +31,14 @@ class Closing:
     def __init__(self, requests: Requests, faults: Sequence[Impact], known: Sequence[Incident]) -> None:
         self._requests, self._faults = requests, faults
         self._outages = [outage for outage in known if not outage.is_suspicion and not outage.is_doubtful]
+        # If only some requests failed in an outage, its end may be luck.
+        self._explaining = [
+            outage
+            for outage in self._outages
+            if not (faults and outage.is_partial)
+            or requests.expects_outages(outage.name)
+            or requests.expects_no_recovery(outage.name)
+        ]
         usual_until = faults[0].first if faults else int(requests.latency.span().begin_s + _BASELINE_WITHOUT_FAULT_S)
         self._names = requests.working(usual_until)
         self._timeline = partial(requests.timeline, usual_until=usual_until)
@@ -89,7 +99,7 @@ class Closing:
         if not any(latency.without_response[name] or any(latency.outcomes(name, since)[1:3]) for name in self._names):
             return
         whole = self.whole
-        if not whole.failures or not whole.usual.ok or (whole.usual.failed and not faults):
+        if not whole.failures or not whole.good or (not faults and (whole.usual.failed or not whole.usual.ok)):
             return
         first_s = max(whole.failures[0].first_s, whole.usual_until)
         deadline_s = faults[-1].deadline_s if faults else first_s + self._requests.bound_s
@@ -98,7 +108,7 @@ class Closing:
             # Several names together convict none of them, but they may show that the recovery came too late.
             if outage.name in {ALL_NAMES, RARE_NAMES} - down and outage.series_s <= deadline_s < outage.last_s:
                 yield replace(outage, symptom=FAILED, has_ended=False, doubt="had an outage that passed the deadline")
-        for incident in self._of_names(deadline_s, down) if whole.failures_in(self._over_s, end_s) else ():
+        for incident in self._of_names(deadline_s, down):
             yield incident
             if incident.symptom != TOO_RARE:
                 down.add(incident.name)
@@ -117,7 +127,7 @@ class Closing:
             if last.last_s > self._faults[-1].deadline_s and (failed > 1 or len(outages) >= MIN_FAILURES):
                 bounds = first.begin_s, self._requests.end_s, first.first_s, last.last_s
                 doubt = f"had {len(outages)} more outages after the heal"
-                yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, is_worse=failed >= MIN_FAILURES)
+                yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, chance=float(failed < MIN_FAILURES))
 
     def _of_names(self, since_s: float, down: set[str]) -> list[Incident]:
         usual, (_, total) = self.whole.usual, self._window(self.whole, since_s)
@@ -134,13 +144,13 @@ class Closing:
             elif self._faults and line.usual.ok and incident.last_s - incident.first_s >= RELAPSE_S:
                 # The longer baseline of all names counts only if other names have become worse too.
                 chance = min(chance, max(chance_of(usual, total), LUCK * chance_of(usual, total.minus(counts))))
-                incident = replace(incident, is_worse=chance < BY_CHANCE / len(self._requests.subjects))
+                incident = replace(incident, chance=chance * len(self._requests.subjects))
             found.append(incident)
         return found
 
     def _window(self, line: Availability, since_s: float) -> tuple[list[Sign], Counts]:
         """Return the failures since then that are no part of a known outage, and count them with the successes."""
-        periods = ((max(since_s, outage.begin_s), outage.end_s) for outage in self._outages)
+        periods = ((max(since_s, outage.begin_s), outage.end_s) for outage in self._explaining)
         explained = {burst for period in periods for burst in line.failures_in(*period)}
         failures = line.failures_in(since_s, line.end_s)
         # Later ones were cut off, or of `on_stop`.
@@ -152,9 +162,45 @@ class Closing:
         return failures, Counts(round(line.successes.between(since_s, math.inf)), count_of(failures))
 
     def _is_failing(self, line: Availability, since_s: float, failures: list[Sign], counts: Counts) -> bool:
-        if not failures or shows_recovery(line.usual, counts) or have_stopped(line, failures, IN_A_ROW, LUCK):
+        if not failures or shows_recovery(line.usual, counts) or have_stopped(line, failures, IN_A_ROW, _UNLIKELY):
             return False
         return bool(self._faults) or (counts.share >= MIN_UNPLANNED_SHARE and bool(line.failures_in(0, since_s)))
+
+
+def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[[str], Availability]) -> None:
+    """Convict no name of failures after the deadline that may be its ordinary ones, which a short baseline hides."""
+    missed = {name: outage for name, outage in impact.outages.items() if outage.state is State.FAILS}
+    deadline_s, next_s = impact.deadline_s, impact.next_s
+    over_s = max((outage.last_s for outage in missed.values()), default=0.0) + GAP_S
+    for name, outage in missed.items():
+        parts = [part for part in outage.incidents if part.last_s >= deadline_s]
+        if whole.blur_s or not parts or any(part.symptom != FAILED for part in parts):
+            continue
+        line, period = timeline(name), (max(deadline_s, parts[0].first_s), outage.last_s + GAP_S)
+        late, together, closing = line.between(*period), whole.between(*period), line.between(deadline_s, next_s)
+        if not late.failed or any(wait.ending == Ending.ABANDONED for wait in line.waits_in(0, period[1] - RELAPSE_S)):
+            continue
+        # What is ordinary for this name and for all: the baseline, and the later requests beside the outages.
+        usual = line.usual.plus(closing.minus(late))
+        beside = whole.between(over_s, next_s) if len(missed) > 1 else whole.between(deadline_s, next_s).minus(late)
+        others = whole.usual.plus(beside)
+        pairs = [(usual, late), (line.usual, closing), (others, together), (whole.usual, together)]
+        is_unbroken = not late.ok and not (outage.has_resumed and together.ok)
+        if not usual.failed and not late.ok:
+            pairs.append((others, late))
+        chance = min(chance_of(*pair) for pair in pairs)
+        is_flaky = bool(usual.failed or others.failed)
+        is_plain = together.failed >= MIN_FAILURES or not outage.has_ended or chance < _UNLIKELY
+        # Chosen from many periods, one that began after a recovery needs more.
+        if chance < BY_CHANCE / (10 if outage.has_resumed else 1) or (is_unbroken and is_plain and not is_flaky):
+            outage.chance = 0.0 if is_unbroken and (outage.has_ended or together.failed >= IN_A_ROW) else chance
+        elif is_flaky and chance > LUCK and outage.has_ended:
+            last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
+            early = (part for part in outage.incidents if part.first_s < deadline_s)
+            outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
+            outage.state = State.WORKS
+        else:
+            outage.state, outage.reason = State.OPEN, f"failed in {late.failed} of its requests after the deadline"
 
 
 def have_stopped(line: Availability, failures: Sequence[Sign], least: int, luck: float) -> bool:

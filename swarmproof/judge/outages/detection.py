@@ -68,6 +68,8 @@ class Outage:
     #: How the script may have prolonged it. The state is then never `FAILS`.
     script_cause: ScriptCause | None = None
     incidents: list[Incident] = field(default_factory=list)
+    #: With `FAILS`: how likely its late failures are for a server that has recovered.
+    chance: float = 0.0
 
     def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
         """Keep the parts of these outages that lie after the fault."""

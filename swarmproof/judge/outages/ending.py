@@ -29,6 +29,8 @@ LATE_WATCH_S: Final = 30.0
 RARE_WATCH_S: Final = 60.0
 #: All names together need the `support` of so many successes: once in 800 times, a loss of a fifth would allow that.
 WANTED: Final = 30
+#: Failures that are less likely than this still convict after a few more successes.
+_CERTAIN: Final = 1e-7
 #: A name is no longer in use if it is less likely than this that all its requests came so early.
 _RETIRED: Final = 1e-3
 #: Beyond so many times the requests of the baseline, more requests add little to the comparison.
@@ -83,7 +85,7 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
         return late if late.names and times_late_recovery and not late.is_capped else None
     # Under a fault that stays, no amount of failures convicts.
     cap_s = MAX_CLOSING_S if last.healed_s < now_s and not _stands_still(closing.whole) else LATE_WATCH_S
-    doubts = {name: outage for name, outage in last.outages.items() if outage.state is State.OPEN}
+    doubts = {name: outage for name, outage in last.outages.items() if outage.state in (State.OPEN, State.FAILS)}
     unended = [incident.name for incident in found.unplanned if not incident.has_ended and incident.was_tried]
     if names := [name for name in (*doubts, *unended) if not requests.expects_no_recovery(name)]:
         # A request that hangs is recorded only when the load ends, so until then it looks like a silence.
@@ -108,7 +110,7 @@ def _missed(found: Outages) -> Iterator[tuple[str, bool]]:
     requests = found.requests
     for impact in found.impacts:
         for name, outage in impact.outages.items():
-            if outage.state is State.FAILS and not requests.expects_no_recovery(name):
+            if outage.state is State.FAILS and outage.chance < _CERTAIN and not requests.expects_no_recovery(name):
                 yield name, outage.has_ended and outage.end_s + MIN_CLOSING_S <= requests.end_s
     for incident in found.unplanned:
         is_lasting = not incident.has_ended and incident.at_least_s >= requests.bound_s

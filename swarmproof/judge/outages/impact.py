@@ -6,16 +6,15 @@ examined, whatever the target was: only the users' requests show what depends on
 
 import math
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
-from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK, chance_of
-from swarmproof.judge.outages.closing import Closing
+from swarmproof.judge.outages.baseline import BY_CHANCE
+from swarmproof.judge.outages.closing import Closing, weigh_late_failures
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
@@ -33,7 +32,6 @@ from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
     LATE_S,
-    MIN_FAILURES,
     TOO_RARE,
     Incident,
     narrowed,
@@ -41,7 +39,6 @@ from swarmproof.judge.outages.periods import (
 )
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
-from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
@@ -98,7 +95,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
     for impact in impacts:
         first, stop = (bisect_left(incidents, at_s, key=_FIRST_S) for at_s in (impact.first, impact.next_s))
         during = [incident for incident in incidents[first:stop] if _begins_in(incident, impact)]
-        _weigh_late_failures(impact, whole, lambda name: timeline(requests.subjects.get(name, [name])))
+        weigh_late_failures(impact, whole, lambda name: timeline(requests.subjects.get(name, [name])))
         blackout = _blackout(impact, whole)
         # Nobody has to ask for a push, so the time without one is the server's.
         asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
@@ -139,40 +136,6 @@ def _begins_in(incident: Incident, impact: Impact) -> bool:
         return incident.is_doubtful and incident.symptom == FAILED  # those of the closing window
     is_in_time = incident.has_ended and incident.last_s < impact.deadline_s
     return incident.is_doubtful and not is_in_time if only_slows(impact.fault) else incident.is_doubtful or is_in_time
-
-
-def _weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[[str], Availability]) -> None:
-    """Convict no name of failures after the deadline that may be its ordinary ones, which a short baseline hides."""
-    missed = {name: outage for name, outage in impact.outages.items() if outage.state is State.FAILS}
-    deadline_s, next_s = impact.deadline_s, impact.next_s
-    for name, outage in missed.items():
-        parts = [part for part in outage.incidents if part.last_s >= deadline_s]
-        if whole.blur_s or any(part.symptom != FAILED for part in parts):
-            continue
-        line, until_s = timeline(name), outage.last_s + GAP_S
-        since_s = max(deadline_s, min((part.first_s for part in parts), default=0.0))
-        late, together = line.between(since_s, until_s), whole.between(since_s, until_s)
-        if not late.failed or any(wait.ending == Ending.ABANDONED for wait in line.waits_in(0, until_s - RELAPSE_S)):
-            continue
-        usual = line.usual.plus(line.between(deadline_s, next_s).minus(late))
-        all_over_s = max(other.last_s for other in missed.values()) + GAP_S
-        others = whole.usual.plus(whole.between(all_over_s, next_s))
-        if len(missed) == 1:
-            others = whole.usual.plus(whole.between(deadline_s, next_s).minus(late))
-        chance = min(chance_of(usual, late), chance_of(others, together))
-        if not usual.failed:
-            chance = min(chance, chance_of(others, late))
-        is_flaky = usual.failed or others.failed
-        is_plain = together.failed >= MIN_FAILURES or not outage.has_ended
-        if chance < BY_CHANCE or (not is_flaky and (is_plain or chance < LUCK / 10)):
-            continue
-        if is_flaky and chance > LUCK and outage.has_ended:
-            last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
-            early = (part for part in outage.incidents if part.first_s < deadline_s)
-            outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
-            outage.state = State.WORKS
-        else:
-            outage.state, outage.reason = State.OPEN, f"failed in {late.failed} of its requests after the deadline"
 
 
 def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
@@ -227,9 +190,13 @@ def _add_doubt(incident: Incident, impact: Impact, last: Impact) -> None:
         outage = last.outages.get(incident.name)
         if outage and (outage.state is not State.FAILS or incident.symptom == FAILED):
             outage.has_ended, outage.reason, outage.has_ceased = False, incident.doubt, incident.symptom != FAILED
-            outage.state = State.FAILS if incident.is_worse or outage.state is State.FAILS else State.OPEN
-            if incident.is_worse:
+            if outage.state is State.FAILS:
+                outage.chance = min(outage.chance, incident.chance)
+            elif incident.chance < BY_CHANCE:
+                outage.state, outage.chance = State.FAILS, incident.chance
                 outage.set_incidents([*outage.incidents, incident], last.begin_s)
+            else:
+                outage.state = State.OPEN
 
 
 def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients: Clients) -> None:
@@ -270,9 +237,14 @@ def _excuse_untried(outages: dict[str, Outage], impact: Impact, blackout: list[I
         expected_s.append(impact.healed_s)
     if impact.deadline_s <= whole.end_s:  # otherwise a load that went on might have asked again
         expected_s += [outage.last_s for outage in blackout]
+    # Other names may have gone on failing, too seldom for an outage, and stopped in time.
+    troubled_s = whole.failures[-1].first_s - whole.usual_s if whole.failures and not whole.usual.failed else 0.0
+    troubled_s *= troubled_s < impact.deadline_s <= whole.end_s
     limit_s = min(max(expected_s) + IN_FLIGHT_S, whole.end_s - LATE_S)
     for name, outage in outages.items():
-        is_expected = outage.state is State.OPEN and outage.last_s <= limit_s
+        is_expected = outage.state is State.OPEN and (
+            outage.last_s <= limit_s or (outage.has_resumed and outage.last_s + GAP_S < troubled_s)
+        )
         is_expected &= all(part.symptom in (FAILED, HUNG) for part in outage.incidents)  # a stream goes on waiting
         if is_expected and not whole.latency.outcomes(name, impact.first)[CANCELLED]:
             outage.state, outage.has_ended = State.UNTRIED, True

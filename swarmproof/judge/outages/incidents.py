@@ -115,6 +115,9 @@ def _outages(
         first = int(outage.series_s)
         if first < worked:  # a cache may be cold, or the script may wait for something to be created
             is_proven &= worked - first >= RELAPSE_S and not latency.outcomes(None, first + 1, worked - 1)[OK]
+            # The first requests may only have been slow when a fault broke them off.
+            inside = (int(at_s) for at_s in cuts_s if outage.first_s + RELAPSE_S < at_s < outage.last_s)
+            is_proven &= all(any(line.outcomes(None, second)) for second in inside)
         if not outage.has_ended and outage.series_s > line.end_s - _END_S:
             is_after_load = outage.last_s >= line.end_s + LATE_S and line.end_s >= latency.span().end_s
             if not is_after_load or name in (RARE_NAMES, ALL_NAMES):

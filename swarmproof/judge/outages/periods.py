@@ -58,8 +58,8 @@ class Incident:
     doubt: str = ""
     #: Whether the users were seen to try. False for a silence that may be the script's.
     was_tried: bool = True
-    #: With a `doubt` about the closing window: whether that is certainly worse than the baseline, which convicts.
-    is_worse: bool = False
+    #: With a `doubt` about the closing window: how likely its failures are for a server that has recovered.
+    chance: float = 1.0
 
     @property
     def is_doubtful(self) -> bool:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.history import read_history
-from swarmproof.judge.outages.ending import MAX_CLOSING_S, awaited
+from swarmproof.judge.outages.ending import MAX_CLOSING_S, MIN_CLOSING_S, awaited
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.verdict import Check
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -166,7 +166,7 @@ class Run(NamedTuple):
     closing_s: float
 
 
-def play(requests: Iterable[Request], users: int, seed: int, run_time_s: float = 0, backoff: float = 0.5) -> Run:
+def play(requests: Iterable[Request], users: int, seed: int, run_time_s: float = 0, backoff: float = 1) -> Run:
     """Reveal each request when it ends. To save time, the pauses between two questions grow by `backoff`."""
     world = World(seed).kill(FAULT_S, HEAL_S)
     store = LatencyStore(None, world.ns(0))
@@ -186,7 +186,7 @@ def play(requests: Iterable[Request], users: int, seed: int, run_time_s: float =
         wait = awaited(Requests(store, RunInfo.from_json(world.facts)), world.faults)
         if wait is None or wait.is_capped:
             break
-        closing_s = min(closing_s + max(1, closing_s * backoff), wait.until_s - world.start_s - DEADLINE_S + 0.1)
+        closing_s = min(closing_s + max(1, (closing_s - MIN_CLOSING_S) * backoff), wait.until_s - world.start_s - DEADLINE_S + 0.1)
     end_s = run_time_s or DEADLINE_S + closing_s + STOPPING_S
     for name, sent_s, ended_s, _ in pending:
         if sent_s < end_s < ended_s:

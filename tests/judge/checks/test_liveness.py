@@ -49,10 +49,7 @@ def test_a_write_that_nobody_tried_in_time_convicts_nobody(tmp_path: Path) -> No
 def test_its_twin_with_a_write_that_failed_in_time_is_invalid(tmp_path: Path, failing: Operation) -> None:
     check = liveness(tmp_path, [BEFORE, failing, LATE])
     assert check.verdict == INVALID
-    assert (
-        check.reason
-        == "no write succeeded within 10 s of the last heal, though 1 were tried: the store did not recover"
-    )
+    assert {ruling.kind for ruling in check.rulings if ruling.effect == INVALID} == {"late recovery"}
 
 
 @pytest.mark.parametrize(
@@ -70,8 +67,9 @@ def test_what_had_no_chance_convicts_nobody(tmp_path: Path, nothing: Operation) 
 
 
 def test_a_write_in_time_is_enough(tmp_path: Path) -> None:
-    assert liveness(tmp_path, [BEFORE, put("a", 5 * S), put("b", 6 * S, 7 * S), LATE]).verdict == VALID
-    assert liveness(tmp_path, [BEFORE, put("a", 3 * S, 7 * S)]).verdict == VALID
+    more = [put(f"more {at_s}", at_s * S, at_s * S + MS) for at_s in range(21, 28)]
+    assert liveness(tmp_path, [BEFORE, put("a", 5 * S), put("b", 6 * S, 7 * S), *more]).verdict == VALID
+    assert liveness(tmp_path, [BEFORE, put("a", 3 * S, 7 * S), *more]).verdict == VALID
 
 
 def test_final_reads_long_after_the_load_do_not_lengthen_the_watch(tmp_path: Path) -> None:
