@@ -10,9 +10,9 @@ _LUCKY_G: Final = 6.6
 LUCK: Final = 0.01
 BY_CHANCE: Final = 1e-4
 #: A recovery is told from a server that keeps only this share of its successes.
-_KEPT: Final = 0.8
+KEPT: Final = 0.8
 #: So many successes in a row are no luck for such a server, and so many none for one that fails every second request.
-ENOUGH: Final = math.ceil(math.log(LUCK, _KEPT))
+ENOUGH: Final = math.ceil(math.log(LUCK, KEPT))
 IN_A_ROW: Final = math.ceil(math.log(LUCK, 0.5))
 #: Odds in favour of such a server that leave a doubt, if nothing failed in the baseline and if something did.
 _DOUBTFUL_ODDS: Final = (1.5, 4.0)
@@ -51,7 +51,7 @@ def shows_recovery(baseline: Counts, closing: Counts) -> bool:
         return closing.share <= tolerated_share(baseline) and support(baseline, closing) > 0
     half_lost = (1 + baseline.share) / 2
     is_better_than_half = closing.share < half_lost and _deviance(closing, half_lost) > _LUCKY_G
-    least = math.log(_DOUBTFUL_ODDS[baseline.failed > 0], _KEPT)
+    least = math.log(_DOUBTFUL_ODDS[baseline.failed > 0], KEPT)
     return closing.share < _raised(baseline.share) or (is_better_than_half and support(baseline, closing) > least)
 
 
@@ -64,10 +64,10 @@ def support(baseline: Counts, closing: Counts) -> float:
     if not both.ok:
         return 0.0
     # The likeliest share of successes before such a loss solves a quadratic equation.
-    square, linear = _KEPT * sum(both), both.ok * (1 + _KEPT) + baseline.failed + _KEPT * closing.failed
+    square, linear = KEPT * sum(both), both.ok * (1 + KEPT) + baseline.failed + KEPT * closing.failed
     before = (linear - math.sqrt(max(linear**2 - 4 * square * both.ok, 0))) / (2 * square)
-    misfit = _deviance(baseline, 1 - before) + _deviance(closing, 1 - _KEPT * before)
-    return round((misfit - g_statistic(baseline, closing)) / (-2 * math.log(_KEPT)), 3)
+    misfit = _deviance(baseline, 1 - before) + _deviance(closing, 1 - KEPT * before)
+    return round((misfit - g_statistic(baseline, closing)) / (-2 * math.log(KEPT)), 3)
 
 
 def chance_of(baseline: Counts, later: Counts) -> float:

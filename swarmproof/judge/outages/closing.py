@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import Final
 
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
-from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, LUCK, Counts, chance_of, shows_recovery
+from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, State, only_slows
 from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
@@ -162,7 +162,10 @@ class Closing:
         return failures, Counts(round(line.successes.between(since_s, math.inf)), count_of(failures))
 
     def _is_failing(self, line: Availability, since_s: float, failures: list[Sign], counts: Counts) -> bool:
-        if not failures or shows_recovery(line.usual, counts) or have_stopped(line, failures, IN_A_ROW, _UNLIKELY):
+        usual = line.usual
+        if line is self.whole and usual.failed < MIN_FAILURES <= counts.failed and counts.share >= 1 - KEPT:
+            usual = Counts(usual.ok, 0)  # one or two failures do not show that so many are usual
+        if not failures or shows_recovery(usual, counts) or have_stopped(line, failures, IN_A_ROW, _UNLIKELY):
             return False
         return bool(self._faults) or (counts.share >= MIN_UNPLANNED_SHARE and bool(line.failures_in(0, since_s)))
 
@@ -192,8 +195,9 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
         is_flaky = bool(usual.failed or others.failed)
         is_plain = together.failed >= MIN_FAILURES or not outage.has_ended or chance < _UNLIKELY
         # Chosen from many periods, one that began after a recovery needs more.
-        if chance < BY_CHANCE / (10 if outage.has_resumed else 1) or (is_unbroken and is_plain and not is_flaky):
-            outage.chance = 0.0 if is_unbroken and (outage.has_ended or together.failed >= IN_A_ROW) else chance
+        is_proven = chance < BY_CHANCE / (10 if outage.has_resumed else 1)
+        if is_proven or (is_unbroken and is_plain and not is_flaky):
+            outage.chance = 0.0 if is_unbroken and (is_proven or together.failed >= IN_A_ROW) else chance
         elif is_flaky and chance > LUCK and outage.has_ended:
             last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
             early = (part for part in outage.incidents if part.first_s < deadline_s)

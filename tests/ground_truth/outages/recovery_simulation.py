@@ -9,7 +9,7 @@ import sys
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from random import Random
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.history import read_history
@@ -157,6 +157,52 @@ TUNING = Cases(
     },
 )
 
+#: Written after the rules had been tuned, to be run with `VALIDATION_SEEDS`. Do not tune on them.
+VALIDATION: Final = Cases(
+    {
+        "busy shop": Load(12, 1, mixed(3, 3)),
+        "one user": Load(1, 0.7, after_login(mixed(2))),
+        "slow ramp with logins": Load(8, 2, after_login(mixed(2, 2)), ramp_s=8),
+        "rare write": Load(5, 1.2, mixed(20)),
+        "sparse": Load(4, 7, in_turn(READ, WRITE)),
+        "slightly flaky": Load(6, 1, flaky=0.03),
+        "very flaky": Load(6, 0.8, flaky=0.15),
+        "flaky and sparse": Load(4, 5, mixed(2), flaky=0.08),
+        "flaky writes": Load(6, 1, mixed(2), flaky=0.06, flaky_names=WRITE),
+        "slow, timeouts": Load(6, 1, takes_s=1.2, timeout_s=8),
+        "an earlier phase": Load(4, 1, in_phases(7)),
+        "checkout": Load(6, 1.5, after_login(in_turn(READ, "GET /item", "PUT /cart", WRITE, "GET /receipt"))),
+        "open, timeouts": Load(1, 0.15, mixed(3), timeout_s=3, is_open=True),
+        "open and sparse": Load(1, 1, is_open=True),
+    },
+    {
+        "back after 2 s": back_after(2),
+        "back after 6 s": back_after(6),
+        "back after 9 s": back_after(9),
+        "holds requests": holds_until(7),
+        "writes come back later": fails(1, WRITE, until_s=5),
+        "warms up": fails(0.6, until_s=4),
+        "a replica returns": loses_replica(2, until_s=5),
+    },
+    {
+        "late": back_after(15),
+        "holds requests too long": holds_until(21),
+        "reads fail": fails(1, "GET"),
+        "writes hang": hangs(1, WRITE, from_s=2),
+        "20% fail": fails(0.2),
+        "40% fail": fails(0.4),
+        "70% fail": fails(0.7),
+        "half of the writes fail": fails(0.5, WRITE),
+        "one of three replicas is dead": loses_replica(3),
+        "a quarter hangs": hangs(0.25),
+        "relapse after the deadline": fails(1, from_s=12),
+        "partial relapse": fails(0.5, from_s=8),
+        "flaps quickly": flaps(3, 2),
+        "flaps slowly": flaps(11, 4),
+    },
+)
+VALIDATION_SEEDS: Final = range(1000, 1004)
+
 
 class Run(NamedTuple):
     case: Case
@@ -228,7 +274,7 @@ def print_figures(found: Sequence[Outcome], truth: str) -> None:
 
 
 if __name__ == "__main__":
-    chosen = {"tuning": TUNING}[sys.argv[1]]
+    chosen = {"tuning": TUNING, "validation": VALIDATION}[sys.argv[1]]
     numbers = range(int(sys.argv[2]), int(sys.argv[2]) + int(sys.argv[3]))
     print_figures(list(outcomes(chosen, chosen.healthy, numbers)), "valid")
     print_figures(list(outcomes(chosen, chosen.broken, numbers)), "invalid")

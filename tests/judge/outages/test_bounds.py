@@ -27,7 +27,7 @@ def test_fifty_requests_a_second_over_several_names(how: str, is_planned: bool, 
 
 @pytest.mark.parametrize(("limit_s", "expected"), [(1, False), (4, None), (7, True)])
 def test_a_limit_between_the_bounds_is_unknown(limit_s: float, expected: bool | None) -> None:
-    world = World(0).kill(10, 13).breaks("fails", 10, 13).users("GET /", 1, lambda: 4)  # asks at 12 s and at 16 s
+    world = World(0, 45).kill(10, 13).breaks("fails", 10, 13).users("GET /", 1, lambda: 4)  # asks at 12 s and at 16 s
     assert holds(world, limit_s) is expected
 
 
