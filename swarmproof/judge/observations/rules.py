@@ -4,7 +4,6 @@ The table in docs/reference/verdicts.md is generated from `RULES` by `python -m 
 """
 
 import difflib
-import re
 from typing import Final, NamedTuple
 
 from swarmproof.judge.questions import DATA, INVALID, LIMITS, RECOVERY, REPLIES, TEST, UNKNOWN, Question
@@ -14,7 +13,7 @@ from swarmproof.records.histories import resource_notes as resources
 from swarmproof.records.run import load_kinds as load
 from swarmproof.records.run import service_kinds as services
 from swarmproof.records.run.invariants import UNTESTED_INVARIANTS, WORKER_ONLY_STATE
-from swarmproof.records.run.observations import DAMAGED_RECORDS
+from swarmproof.records.run.observations import DAMAGED_RECORDS, split_tolerance
 
 FAILED_REQUESTS: Final = "failed requests"
 UNANSWERED_REQUESTS: Final = "unanswered requests"
@@ -489,8 +488,6 @@ RULES: Final[dict[str, Rule]] = {
 #: For a kind that this release does not know, such as that of a plugin.
 DEFAULT_RULE: Final = Rule(TEST, "Any other kind", UNKNOWN)
 
-_TOLERANCE: Final = re.compile(r"\s*([^{}]*?)\s*(?:\{(.+)\})?\s*", re.DOTALL)
-
 
 class Tolerance(NamedTuple):
     """One entry of `tolerate`, such as `restarts{worker}`. Without a subject it applies to all."""
@@ -509,10 +506,10 @@ def tolerance_names() -> list[str]:
 
 def parse_tolerance(text: str) -> Tolerance:
     """Parse `NAME` or `NAME{SUBJECT}`. Errors: ValueError."""
-    match, names = _TOLERANCE.fullmatch(text), tolerance_names()
-    if match is None or match[1] not in names:
+    (name, subject), names = split_tolerance(text), tolerance_names()
+    if name not in names:
         hint = "".join(f"did you mean {one!r}? " for one in difflib.get_close_matches(text.partition("{")[0], names, 1))
         raise ValueError(
             f"{text!r} is not a tolerance; {hint}write NAME or NAME{{SUBJECT}} with one of: {', '.join(names)}"
         )
-    return Tolerance(match[1], match[2])
+    return Tolerance(name, subject)

@@ -1,18 +1,17 @@
 """Which request names of a run are examined for outages, alone and together."""
 
-import contextlib
 from collections import Counter, defaultdict
 from functools import partial
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.observations.rules import NO_RECOVERY, OUTAGE, RULES, parse_tolerance
 from swarmproof.judge.outages.availability import Availability, Pause
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role, is_http
+from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
 
 #: The subjects of incidents that only several names together show.
@@ -59,19 +58,14 @@ class Requests:
 
     def expects_outages(self, name: str) -> bool:
         """Whether the user tolerates outages of this name that end."""
-        return self._tolerates(OUTAGE, name)
+        return self._tolerates("outages", name) or self._tolerates("overload", name)
 
     def expects_no_recovery(self, name: str) -> bool:
         """Whether the user tolerates that this name does not come back."""
-        return self._tolerates(NO_RECOVERY, name)
+        return self._tolerates("unrecovered", name)
 
-    def _tolerates(self, kind: str, name: str) -> bool:
-        for text in self.info.tolerate:
-            with contextlib.suppress(ValueError):  # that of a later release
-                tolerance = parse_tolerance(text)
-                if tolerance.name in RULES[kind].tolerances and tolerance.subject in (None, name):
-                    return True
-        return False
+    def _tolerates(self, tolerance: str, name: str) -> bool:
+        return not {(tolerance, None), (tolerance, name)}.isdisjoint(map(split_tolerance, self.info.tolerate))
 
     def pools(self) -> dict[str, list[str]]:
         """Return the names to examine together: the rare ones, which busy names would drown out, and all."""

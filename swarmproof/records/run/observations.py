@@ -10,6 +10,7 @@ Whoever notices one reports it in one of three ways:
 """
 
 import json
+import re
 import threading
 from dataclasses import asdict, dataclass
 from typing import Final
@@ -21,6 +22,8 @@ from swarmproof.records.storage.appending import append_text
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT
 
 DAMAGED_RECORDS: Final = "damaged records"
+
+_TOLERANCE: Final = re.compile(r"\s*([^{}]*?)\s*(?:\{(.+)\})?\s*", re.DOTALL)
 
 _writing = threading.Lock()
 
@@ -43,6 +46,12 @@ class Observation:
     pod: str = ""
     #: What to do about it, if there is better advice than that of its kind.
     next_step: str = ""
+
+
+def split_tolerance(text: str) -> tuple[str, str | None]:
+    """Return the parts of `NAME` or `NAME{SUBJECT}`. The name is empty if the text has neither form."""
+    match = _TOLERANCE.fullmatch(text)
+    return (match[1], match[2]) if match else ("", None)
 
 
 def append_observation(run: RunDirectory, observation: Observation) -> None:

@@ -232,7 +232,9 @@ def play(requests: Iterable[Request], users: int, seed: int, run_time_s: float =
         wait = awaited(Requests(store, RunInfo.from_json(world.facts)), world.faults)
         if wait is None or wait.is_capped:
             break
-        closing_s = min(closing_s + max(1, (closing_s - MIN_CLOSING_S) * backoff), wait.until_s - world.start_s - DEADLINE_S + 0.1)
+        closing_s = min(
+            closing_s + max(1, (closing_s - MIN_CLOSING_S) * backoff), wait.until_s - world.start_s - DEADLINE_S + 0.1
+        )
     end_s = run_time_s or DEADLINE_S + closing_s + STOPPING_S
     for name, sent_s, ended_s, _ in pending:
         if sent_s < end_s < ended_s:
