@@ -43,6 +43,9 @@ def _check(stored: Mapping[str, Any], observations: list[dict[str, Any]]) -> Che
     with suppress(*_UNREADABLE):
         if setting := _SETTING.search(stored["explanation"]["sentence"]):
             check.next_step = f"try {setting[1]}"
+    is_intact = evidence.get("lost_writes") == evidence.get("duplicated_writes") == 0
+    if word == INVALID and is_intact and not check.family:  # such as a stale read of a counter
+        check.question = REPLIES
     if word == UNKNOWN and evidence.get("incomplete_records"):
         return weigh(check, [Doubt(DAMAGED_RECORDS, reason, ANY_RESULT, keeps_proof=True)])
     return check
