@@ -142,8 +142,10 @@ def _answer(question: Question, findings: Sequence[Finding], *, is_sound: bool) 
         return Answer(question, Value.UNKNOWN if is_open else Value.NO, about[0].sentence, about)
     passed = next((finding for finding in about if finding.effect == VALID and finding.examined), None)
     if passed is None:
+        has_faults = question == RECOVERY and any(finding.check == "faults" for finding in findings)
+        why = "no recovery from a fault was checked" if has_faults else _NOT_ASKED[question]
         tolerated = (finding.sentence for finding in about if finding.kind == TOLERATED)
-        return Answer(question, Value.NOT_ASKED, next(tolerated, _NOT_ASKED[question]), about)
+        return Answer(question, Value.NOT_ASKED, next(tolerated, why), about)
     if not is_sound:
         return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test was not sound", about)
     return Answer(question, Value.YES, passed.sentence, about)
