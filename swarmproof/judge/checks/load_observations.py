@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 #: Locust's timer starts before the load does, and the users are seen only once a second.
 _EARLY_BY_S: Final = 2.0
+_ENDED_BY: Final = {BY_HAND: "the run was stopped by hand", SCRIPT: "the script or its users ended the run"}
 
 
 def observations_of_load(case: "Case") -> Iterator[Observation]:
@@ -55,9 +56,7 @@ def _early_end(case: "Case") -> str:
         return ""
     ran_s = (load.end_ns - load.start_ns) / 1e9
     if not load.run_time_s:
-        who = {BY_HAND: "the run was stopped by hand", SCRIPT: "the script or its users ended the run"}.get(
-            ending.cause
-        )
+        who = _ENDED_BY.get(ending.cause)
         end = "its last stage was over" if load.stages_s else "its recovery was decided" if ending.cap_s else ""
         return f"{who} after {ran_s:.1f} s, before {end}" if who and end else ""
     if load.ended_by_script:

@@ -68,6 +68,7 @@ OF_LOAD = {
     "arrivals": "poisson",
     "max_lateness": 2,
     "run_time": 9,
+    "warm_up": 2,
     "workers": 1,
     "kubernetes": {"image": "a"},
     "host": "kv://127.0.0.1:2",
