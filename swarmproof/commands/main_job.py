@@ -35,9 +35,9 @@ def _stop_like_locust() -> None:
 
 def _supervise() -> None:
     _stop_like_locust()
-    # Imported here, where Ctrl-C is handled.
+    # Imported here, where Ctrl-C is handled. None of them may import Locust, whose patches would stop the threads.
     from swarmproof.commands.options import RUNS
-    from swarmproof.load.fleet.recording.load_info import without_secrets
+    from swarmproof.core.redaction import redact_data
     from swarmproof.load.fleet.startup.launch import Launch
     from swarmproof.load.fleet.startup.run_directory import unused_directory
     from swarmproof.report.text.printer import Printer
@@ -46,7 +46,7 @@ def _supervise() -> None:
     from swarmproof.running.run import RunRequest, run
 
     job, arguments = Job(**json.loads(sys.argv[1])), sys.argv[2:]
-    sys.argv[1:] = without_secrets(arguments)  # run.json records them
+    sys.argv[1:] = redact_data(arguments)  # run.json records them
     text = plan_text(job)
     plan = parse_plan(text, "the main job")
     launch = Launch(**job.launch, arguments=[*job.classes, *arguments])

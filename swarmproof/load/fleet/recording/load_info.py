@@ -2,23 +2,17 @@
 
 import sys
 import time
-from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.load.fleet.startup.run_directory import scenario_of
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.evidence import TASKS_STARTED, TASKS_WITH_REQUEST, Evidence
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, Unanswered, UserError, Waiting
 from swarmproof.records.run.versions import versions
-
-
-def scenario_of(options: Any) -> str:
-    """Return the name of the first locustfile, without its suffix."""
-    name = getattr(options, "locustfile", "") or "locust"
-    return Path(str(name).split(",", maxsplit=1)[0]).stem
 
 
 def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:

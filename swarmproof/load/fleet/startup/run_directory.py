@@ -4,7 +4,6 @@ import secrets
 from pathlib import Path
 from typing import Any
 
-from swarmproof.load.fleet.recording.load_info import scenario_of
 from swarmproof.load.own_options import own_option
 from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory, RunDirectoryError
 from swarmproof.targets.runtime.control import ControlError, ask
@@ -40,6 +39,12 @@ class RunHome:
             # Started again from the web UI, and the option still has the directory of the last test.
             return RunDirectory.create(path.parent, scenario_of(options))
         return unused_directory(path)
+
+
+def scenario_of(options: Any) -> str:
+    """Return the name of the first locustfile, without its suffix."""
+    name = getattr(options, "locustfile", "") or "locust"
+    return Path(str(name).split(",", maxsplit=1)[0]).stem
 
 
 def unused_directory(path: Path) -> RunDirectory:

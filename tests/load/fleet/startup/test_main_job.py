@@ -1,7 +1,10 @@
 """`locust` without `-f` in the checkout: headless, in the web UI and with workers, to a verdict."""
 
+import ast
+import inspect
 import json
 import signal
+import subprocess
 import sys
 import urllib.parse
 import urllib.request
@@ -14,6 +17,7 @@ import psutil
 import pytest
 import requests
 
+from swarmproof.commands import main_job
 from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
@@ -192,6 +196,13 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: i
     assert page["standing"]["class"] == "doubtful"
     codes = {one.read_json(VERDICT_JSON)["exit_code"] for one in (run, second)}
     assert process.stop(WITHIN_S) == (2 if 2 in codes else 4)
+
+
+@pytest.mark.further
+def test_the_supervisor_does_not_import_locust() -> None:
+    nodes = ast.walk(ast.parse(inspect.getsource(main_job)))
+    imports = [ast.unparse(node) for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)]
+    subprocess.run([sys.executable, "-c", "\n".join([*imports, "assert 'locust' not in sys.modules"])], check=True)
 
 
 @pytest.mark.parametrize(("web", "links"), [(False, set()), (True, {"peers"})])
