@@ -7,7 +7,6 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-from swarmproof.judge.answers import Question
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine
@@ -27,7 +26,7 @@ from swarmproof.report.pages.series import (
 from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
-from swarmproof.report.summary import summary_of
+from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.ledgers import ledger_section
 from swarmproof.report.topics.metrics import metric_series, metric_table
@@ -37,22 +36,6 @@ from swarmproof.report.topics.table import COLUMNS, latency_tables
 from swarmproof.report.wording import operation_line, operation_times
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
-_QUESTIONS = {
-    Question.REPLIES: "Were the replies right?",
-    Question.DATA: "Was the data kept?",
-    Question.RECOVERY: "Did it recover?",
-    Question.LIMITS: "Were the limits met?",
-    Question.TEST: "Was the test sound?",
-}
-#: The titles of the remarks on the first screen. The other kinds are caveats, or have a section below.
-_REMARKS = {
-    "problem": "Another problem",
-    "exit": "Exit code",
-    "leftover": "Left behind",
-    "failed": "Most frequent failure",
-    "script": "Error in the script",
-}
-_MOST_REMARKS = 2
 
 
 def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
@@ -77,7 +60,7 @@ def render_html(contents: Contents) -> str:
         started=local_time(start_time(contents)),
         load=_load(contents),
         summary=summary,
-        questions=_QUESTIONS,
+        questions=QUESTIONS,
         remarks=remarks[:_MOST_REMARKS],
         notes=_notes(contents),
         result=contents.result,

@@ -40,11 +40,11 @@ def _answer(question: Question, value: str, text: str) -> Line:
 
 
 def _so_far(live: Live, now: Standing) -> list[Line]:
-    total = live.total()
+    ok, failed, unknown, _ = live.store.outcomes()
     wrong = "; ".join(because for _, says, because in now.checks if says == INVALID)
-    failed = f"{count(total.failed)} of {some(total.count, 'request')} failed so far"
+    counts = f"{count(failed)} of {some(ok + failed + unknown, 'request')} failed so far"
     return [
-        _answer(Question.REPLIES, Value.NO if wrong else PENDING, wrong or failed),
+        _answer(Question.REPLIES, Value.NO if wrong else PENDING, wrong or counts),
         _answer(Question.DATA, PENDING, "tracked writes are read back after the load"),
         _answer(Question.RECOVERY, PENDING, _faults(live)),
         _answer(Question.LIMITS, PENDING, _limits(now)),

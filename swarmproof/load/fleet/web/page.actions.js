@@ -32,6 +32,7 @@ function buttons() {
   testButtons();
   const s = data.supervisor, idle = !data.is_loading;
   const why = isLost() ? "The web UI is not responding." : !s.available ? s.reason
+    : !data.nodes.length ? "This test has no targets; to inject faults, let a plan start the servers."
     : idle ? "No test is running: start one to inject faults."
     : s.links ? "" : !data.nodes.some((row) => row.cluster) ? "Partition needs a cluster, and this test has started none." : "Partition needs proxies between the nodes: set `links = true` in the plan's [[target]].";
   setText($("why-not"), why && why[0].toUpperCase() + why.slice(1) + (why.endsWith(".") ? "" : "."));
@@ -40,7 +41,7 @@ function buttons() {
       : !idle && (button.dataset.action !== "partition" || s.links));
     button.setAttribute("aria-disabled", String(!able));
   }
-  if (s.available) $("act").hidden = false;
+  if (data.nodes.length) $("act").hidden = $("nodes").closest("section").hidden = false;
   for (const select of [$("target"), $("heal-after")]) select.disabled = isLost() || !s.available || idle;
 }
 

@@ -61,6 +61,7 @@ function answers() {
 }
 
 function tables() {
+  if (data.faults.length) $("faults").closest("section").hidden = false;
   $("measured").hidden = !data.metrics.rows.length;
   table("metrics", data.metrics.columns.map((title) => /^p\d/.test(title) ? title : title[0].toUpperCase() + title.slice(1)), data.metrics.rows, "");
   setText($("metrics-note"), data.metrics.note);
