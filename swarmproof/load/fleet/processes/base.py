@@ -199,13 +199,13 @@ class RunExtension:
 
     def _on_spawned(self, **_: Any) -> None:
         if not getattr(self.environment.parsed_options, "run_warm_up_s", 0):
-            self._end_warm_up()
+            self.end_warm_up()
 
-    def _end_planned_warm_up(self, **_: Any) -> None:
-        self._end_warm_up()
+    def end_planned_warm_up(self, **_: Any) -> None:
+        self.end_warm_up()
         self.environment.stats.reset_all()  # as Locust does for --reset-stats
 
-    def _end_warm_up(self) -> None:
+    def end_warm_up(self) -> None:
         """Its records are marked but kept, because the correctness checks need them."""
         self._write_metrics()
         if self.loading and recorder.warming_up:

@@ -78,7 +78,7 @@ class Commander(RunExtension):
         self.start_ns = self.end_ns = 0
         self.timer = RunTimer(environment, self._on_users_start, self._on_setup_timeout)
         self._ending = LoadEnd(environment)
-        self._planned = PlannedTimes(environment, self._end_planned_warm_up, self._end_as_planned)
+        self._planned = PlannedTimes(environment, self.end_planned_warm_up, self._end_as_planned)
         self._quitter: Any = None  # the greenlet that shuts Locust down
         self._is_cancelled = False  # whether Ctrl-C has interrupted the shutdown
         self._starter: Any = None  # the greenlet that starts a test in the web UI, until that test stops
@@ -318,15 +318,15 @@ class Commander(RunExtension):
             self._on_reset_stats()  # Locust resets after every change of the users
         super()._on_spawned()
 
-    def _end_warm_up(self) -> None:
-        super()._end_warm_up()
+    def end_warm_up(self) -> None:
+        super().end_warm_up()
         if self.run and self._is_warming_up and not self._ending.stopping_ns:
             self.environment.parsed_options.run_warming_up = False
             self._reset.note(ends_warm_up=True)
             self._measure_from(self.reset_ns)
 
-    def _end_planned_warm_up(self, **_: Any) -> None:
-        super()._end_planned_warm_up()
+    def end_planned_warm_up(self, **_: Any) -> None:
+        super().end_planned_warm_up()
         if self.is_master:
             self.environment.runner.send_message(WARM)
 

@@ -50,7 +50,7 @@ class Worker(RunExtension):
         self._receipts = Receipts(environment.runner)
         clock_offsets.attach(environment.runner, lambda: self._process)
         environment.runner.register_message(RESEND, self._on_resend)
-        environment.runner.register_message(WARM, self._end_planned_warm_up)
+        environment.runner.register_message(WARM, self.end_planned_warm_up)
 
     def listen(self) -> None:
         super().listen()
