@@ -36,6 +36,15 @@ from swarmproof.report.topics.table import COLUMNS, latency_tables
 from swarmproof.report.wording import operation_line, operation_times
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
+#: The titles of the remarks on the first screen. The other kinds are caveats, or have a section below.
+_REMARKS = {
+    "problem": "Another problem",
+    "exit": "Exit code",
+    "leftover": "Left behind",
+    "failed": "Most frequent failure",
+    "script": "Error in the script",
+}
+_MOST_REMARKS = 2
 
 
 def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
