@@ -168,6 +168,7 @@ def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkey
     show(page, contents, tmp_path)
     assert page.locator("img, a").count() == 0
     expect(page.locator("#timeline")).to_contain_text(f"kill {MARKUP}")
+    expect(page.locator('#timeline .annotation-text:text-is("kill")').first).to_be_visible()
     page.select_option("#operation", index=1)
     assert page.evaluate("Math.max(...timeline.data.find(trace => trace.name === 'succeeded').y)") == 10
     page.locator("#full-text").click()

@@ -65,6 +65,7 @@ function failureLane(series) {
   return {name: "failures", bars: [...outages, ...ticks]};
 }
 
+const tooltip = bar => `${plain(bar.hover)}<br>${bar.when ?? period(bar.from, bar.to)}`;
 const note = (text, more) => ({text, showarrow: false, xanchor: "left", yanchor: "middle", borderpad: 0,
   font: {size: 11, color: css("--ink")}, ...more});
 
@@ -78,10 +79,11 @@ function barLabels(bars, row, perPixel) {
     for (const text of bar.labels) {
       const width = (widthOf(text) + 9) * perPixel;
       const x = from + width <= Math.min(bar.to, next) ? from : bar.to + width <= next ? bar.to
-        : i === shown.length - 1 && from - width >= free ? from - width : null;
+        : from - 1.5 * width >= free ? from - width : null;
       if (x === null) continue;
       taken = Math.max(taken, x + width);
-      return [note(plain(text), {x, xshift: 4, y: row, yref: "y3"})];
+      return [note(plain(text), {x, xshift: 4, y: row, yref: "y3", name: String(bar.place),
+        captureevents: "place" in bar, hovertext: tooltip(bar), hoverlabel: layout({}).hoverlabel})];
     }
     return [];
   });
@@ -91,7 +93,7 @@ function drawBars({name, bars}, row, perPixel) {
   const trace = {type: "bar", name, yaxis: "y3", orientation: "h", width: 0.8, y: bars.map(() => row),
     base: bars.map(bar => bar.from), x: bars.map(bar => Math.max(bar.to - bar.from, 3 * perPixel)),
     customdata: bars.map(bar => bar.place ?? null), marker: {color: bars.map(bar => bar.colour)}, hoverinfo: "text",
-    hovertext: bars.map(bar => `${plain(bar.hover)}<br>${bar.when ?? period(bar.from, bar.to)}`)};
+    hovertext: bars.map(tooltip)};
   return {traces: [trace], annotations: barLabels(bars, row, perPixel)};
 }
 
@@ -227,9 +229,11 @@ timeline.on("plotly_relayout", change => {
 });
 timeline.on("plotly_doubleclick", () => zoom(range));
 document.getElementById("whole-run").addEventListener("click", () => zoom(range));
-timeline.on("plotly_click", ({points}) => {
-  const logs = document.querySelectorAll("#services .logs")[points[0].customdata];
+function openLogs(fault) {
+  const logs = document.querySelectorAll("#services .logs")[fault];
   if (!logs) return;
   logs.open = true;
   logs.scrollIntoView();
-});
+}
+timeline.on("plotly_click", ({points}) => openLogs(points[0].customdata));
+timeline.on("plotly_clickannotation", ({annotation}) => openLogs(annotation.name));

@@ -115,7 +115,7 @@ def test_each_test_of_a_web_session_has_its_own_charts_and_logs(plan: Path) -> N
             assert (too_faint(page), nameless(page)) == ([], [])
             assert page.request.get(f"{address}/swarmproof/logs/99").status == 404
             page.goto(f"{address}/swarmproof/report")
-            page.locator("#timeline .annotation-text", has_text="kill app").click(force=True, delay=200)
+            page.locator("#timeline .annotation-text-g", has_text="kill app").click()
             check_logs(page, page.locator("#services"), "report")
             assert browser.complaints == []
             command.signal(signal.SIGINT)
