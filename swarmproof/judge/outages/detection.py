@@ -308,7 +308,9 @@ def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator
             if line.at(int(burst.first_s)).share > MIN_UNPLANNED_SHARE
         )
     for wait in line.waits_in(*during):
-        # Others overtook it early on, or the heal released it. A client's backoff does neither.
+        # Others overtook it early on, or the heal released it. A client's short backoff may end then by chance.
         is_held = had_outage and wait.ended_s - wait.last_s > max(HANGS_S + 2 * line.blur_s, wait.took_s / 2)
-        if wait.ending == Ending.SUCCEEDED and (is_held or abs(wait.ended_s - impact.healed_s) < IN_FLIGHT_S):
+        is_long = wait.took_s > min(HANGS_S, (impact.healed_s - impact.begin_s) / 2)
+        is_released = is_long and abs(wait.ended_s - impact.healed_s) < IN_FLIGHT_S
+        if wait.ending == Ending.SUCCEEDED and (is_held or is_released):
             yield wait.ended_s

@@ -102,3 +102,11 @@ def test_a_name_that_is_first_requested_during_a_fault(
     world = World(0, 14).kill(3, 10).users("GET /", 10, lambda: 0.1)
     world.recorder.record("GET /rare", world.ns(6), world.ns(6), world.ns(answered_s))
     assert holds(world, limit_s) is expected
+
+
+@pytest.mark.parametrize(("waited_s", "recovery_s"), [(0.4, 0.6), (3, 6)], ids=["backoff", "held"])
+def test_only_a_long_wait_is_released_by_the_heal(waited_s, recovery_s):
+    world = World(1).kill(10, 16).breaks("hangs", 10, 10.6).users("kv get", 20, lambda: 0.2)
+    sent_ns = world.ns(16 - waited_s)
+    world.recorder.record("kv get", sent_ns, sent_ns, world.ns(16), OK)
+    assert world.case().impacts[0].recovery_s == pytest.approx(recovery_s, abs=0.2)
