@@ -12,7 +12,7 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.records.measurements.latency_tail import LatencyTail
 from swarmproof.records.run import phases
-from swarmproof.records.run.phases import Ending
+from swarmproof.records.run.phases import CurrentPhase, Ending
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
@@ -47,9 +47,11 @@ class PhaseWatch:
         is_remote = planned.kubernetes or resolved.launch.expect_workers
         self._lag_s = WORKERS_LAG_S if is_remote else _LOCAL_LAG_S if planned.workers else 0.0
         self._paused_until_s = 0.0
-        if resolved.ends_by_evidence and not (self.length_s or load.has_shape):
+        #: Whoever presses Stop in the web UI needs to know what is still awaited, too.
+        self._runs_until_stop = resolved.is_interactive and bool(supervisor.targets) and not resolved.ends_by_evidence
+        if (resolved.ends_by_evidence or self._runs_until_stop) and not (self.length_s or load.has_shape):
             self._tail = LatencyTail(run, start_ns)
-            supervisor.say(f"the load runs {HOW_LONG}")
+            supervisor.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
 
     @property
     def has_ended_load(self) -> bool:
@@ -73,7 +75,13 @@ class PhaseWatch:
             services_away=supervisor.service_watch.coming_back(),
             last_writes=tail.store.evidence.last_writes,
         )
-        supervisor.phase, self._ending = decide(self._state, lambda: self._examine(tail))
+        phase, ending = decide(self._state, lambda: self._examine(tail))
+        if self._runs_until_stop:
+            is_free = ending.cause == phases.DECIDED
+            texts = ["you to inject a fault or press Stop"] if is_free else phase.awaited
+            supervisor.phase = self._state.current_phase() | CurrentPhase(awaited=texts)
+            return
+        supervisor.phase, self._ending = phase, ending
         if self.has_ended_load:
             self._end_load()
 

@@ -89,7 +89,7 @@ function show() {
   const badge = $("verdict");
   badge.className = `badge ${data.standing.class}`;
   setText(badge, data.standing.verdict);
-  setText($("summary"), data.problem || data.phase || data.standing.summary);
+  setText($("summary"), data.problem || (data.phase && `Phase: ${data.phase}`) || data.standing.summary);
   $("counterexample").hidden = !data.standing.counterexample;
   setText($("counterexample"), data.standing.counterexample ? `Counterexample: ${data.standing.counterexample}` : "");
   $("report").hidden = !data.report;
