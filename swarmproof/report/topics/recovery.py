@@ -1,5 +1,6 @@
 """What the faults were and how long the recovery took, in a few words."""
 
+import math
 from typing import Final
 
 from swarmproof.core.listing import name_some
@@ -10,6 +11,8 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import at_most, some
 from swarmproof.report.wording import node, what_happened
 
+#: Bounds that are further apart are both shown.
+_RANGE_S: Final = 1.0
 _DONE: Final = {
     "kill": "killed",
     "term": "terminated",
@@ -38,14 +41,17 @@ def recovery_text(contents: Contents) -> str:
     time, faults = recovery_time(contents), injected(contents)
     if time.after_s is None or not faults:
         return ""
-    text = f"every request worked again after {at_most(time.after_s)}"
+    length = at_most(time.after_s)
+    if time.at_least_s and 0 < time.at_least_s < time.after_s - _RANGE_S:
+        length = f"{math.floor(time.at_least_s * 10) / 10} to {length}"
+    text = f"every request worked again after {length}"
     if not time.after_s:
         text = "the clients saw no outage"
     elif faults[1:]:
         text += f" at worst, in {some(len(faults), 'fault')}"
     elif faults[0].kind in IN_TURN:
-        text = f"the longest outage was over after {at_most(time.after_s)}"
-    return f"{text} ({some(len(time.too_rare), 'request name')} too rare to judge)" if time.too_rare else text
+        text = f"the longest outage was over after {length}"
+    return f"{text} (too rare to judge: {name_some(time.too_rare, 2)})" if time.too_rare else text
 
 
 def fault_story(contents: Contents, *, has_recovered: bool) -> str:
