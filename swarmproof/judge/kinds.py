@@ -128,7 +128,8 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     DUPLICATES: frozenset({"linearizability", "sequential"}),
     services.BROKEN_VERSION: _OF_OUTAGES | {services.LATE_SERVICE, services.RESTART, services.UNHEALTHY},
     **dict.fromkeys(
-        sorted(DEATHS), _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SCRIPT_EXCEPTION, "faults"}
+        sorted(DEATHS),
+        _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, services.LATE_SERVICE, load.SCRIPT_EXCEPTION, "faults"},
     ),
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
     services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},

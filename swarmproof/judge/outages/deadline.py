@@ -56,12 +56,12 @@ def _without_crash_loops(absences: Sequence[Absence], faults: Sequence[FaultPeri
     """Yield, latest first, those after which the service stayed up, or may yet. A new fault may end it again."""
     next_exits: dict[str, int] = {}
     for absence in sorted(absences, key=lambda absence: -absence.down_ns):
-        down_ns, exit_ns = absence.down_ns, next_exits.get(absence.service, math.inf)
+        down_ns, exit_ns = absence.down_ns, next_exits.get(absence.subject, math.inf)
         stayed_up = exit_ns >= (absence.ready_ns or _due_ns(absence)) + RECOVERY_BOUND_S * NS_PER_S
         if stayed_up or any(down_ns < fault.requested_ns <= exit_ns for fault in faults):
             yield absence
         if absence.has_exited:
-            next_exits[absence.service] = down_ns
+            next_exits[absence.subject] = down_ns
 
 
 def _deadline_of(fault: FaultPeriod, plain: Deadline, absences: Iterable[Absence]) -> Deadline:
@@ -72,13 +72,13 @@ def _deadline_of(fault: FaultPeriod, plain: Deadline, absences: Iterable[Absence
     allowed: set[str] = set()
     for absence in absences:
         # A service may go down while it waits for another, but two must not take turns for ever.
-        until_ns = plain_ns if absence.service in allowed else deadline.at_ns
+        until_ns = plain_ns if absence.subject in allowed else deadline.at_ns
         if not fault.requested_ns <= absence.down_ns <= until_ns + absence.unnoticed_s * NS_PER_S:
             continue
         back_s = (min(_due_ns(absence, healed_ns), absence.ready_ns or math.inf) - healed_ns) / NS_PER_S
         within_s = min(math.ceil(back_s) + plain.within_s, _MAX_DEFAULT_S)
         if back_s > _PROMPT_S and within_s > deadline.within_s:
-            allowed.add(absence.service)
+            allowed.add(absence.subject)
             reason = f"{plain.within_s:g} s, and {within_s - plain.within_s:g} s for {_describe(absence)}"
             deadline = Deadline(within_s, reason, healed_ns)
     return deadline
@@ -93,4 +93,4 @@ def _due_ns(absence: Absence, healed_ns: int = 0) -> float:
 def _describe(absence: Absence) -> str:
     parts = {"back-off": absence.back_off_s, "start": absence.start_s, "probes": absence.probes_s + absence.unnoticed_s}
     *others, last = [name for name, seconds in parts.items() if seconds >= 1] or ["restart"]
-    return f"the {', '.join(others)}{' and ' if others else ''}{last} of {absence.service}"
+    return f"the {', '.join(others)}{' and ' if others else ''}{last} of {absence.subject}"

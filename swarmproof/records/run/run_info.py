@@ -141,6 +141,8 @@ class Absence(JsonRecord):
     """A service went down without being a fault's victim, and something other than a heal is to bring it back."""
 
     service: str = "?"
+    #: If only one of its child processes went down, a number from 1 that its successors keep.
+    child: int = 0
     #: When it exited or was found unready, and for how long its probes may have been failing by then.
     down_ns: int = 0
     has_exited: bool = False
@@ -152,6 +154,10 @@ class Absence(JsonRecord):
     probes_s: float = 0.0
     #: None unless it was seen to be ready again.
     ready_ns: int | None = None
+
+    @property
+    def subject(self) -> str:
+        return f"child process {self.child} of {self.service}" if self.child else self.service
 
 
 class FinalRead(JsonRecord):

@@ -197,10 +197,12 @@ class ChildWatch:
                     free.remove(place.holder)
                     place.is_original = False
                     if place.ended_alone and (self.absences or self._follows_fault()):
-                        self._note_absence(f"child process {number} of {self._node.name}", place.vacant_ns)
+                        self._note_absence(number, place.vacant_ns)
 
-    def _note_absence(self, name: str, down_ns: int) -> None:
-        absence = Absence(service=name, down_ns=down_ns, has_exited=True, start_s=self._start_s)
+    def _note_absence(self, number: int, down_ns: int) -> None:
+        absence = Absence(
+            service=self._node.name, child=number, down_ns=down_ns, has_exited=True, start_s=self._start_s
+        )
         self.absences = [*self.absences, absence][-_MAX_OBSERVATIONS:]
 
     def _explain_ends(self, ended_ns: int) -> None:

@@ -213,7 +213,7 @@ class ServiceWatch:
 
     def coming_back(self) -> list[str]:
         """The services that are being restarted or fail their health check, unless the plan tolerates that."""
-        is_away = {one.service: one.ready_ns is None for one in sorted(self.absences, key=lambda one: one.down_ns)}
+        is_away = {one.subject: one.ready_ns is None for one in sorted(self.absences, key=lambda one: one.down_ns)}
         return [
             service.member.name
             for service in self._all()

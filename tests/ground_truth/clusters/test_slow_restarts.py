@@ -59,7 +59,7 @@ def pods(folder, behaviour):
     return plan + table("[[fault]]", kind="kill", target="db", at=4), "http://{web:80}"
 
 
-@pytest.mark.parametrize(("behaviour", "last", "code"), [(EXITS, "healthy", EXIT_VALID), (LOOPS, "exit", EXIT_INVALID)])
+@pytest.mark.parametrize(("behaviour", "code"), [(EXITS, EXIT_VALID), (LOOPS, EXIT_INVALID)])
 @pytest.mark.parametrize(
     "platform",
     [
@@ -68,16 +68,15 @@ def pods(folder, behaviour):
         pytest.param(pods, marks=pytest.mark.kubernetes),
     ],
 )
-def test_the_deadline_allows_for_a_restart_but_not_for_a_crash_loop(tmp_path, platform, behaviour, last, code):
+def test_the_deadline_allows_for_a_restart_but_not_for_a_crash_loop(tmp_path, platform, behaviour, code):
     plan, host = platform(tmp_path, behaviour)
-    (tmp_path / "scenario.py").write_text(SCENARIO.replace('"/"', '"/", timeout=2'))
+    (tmp_path / "scenario.py").write_text(SCENARIO.replace('"/"', '"/data", timeout=2'))
     (tmp_path / "plan.toml").write_text(plan + table("[load]", locustfile="scenario.py", users=2, host=host))
     done = swarmproof("run", "plan.toml", directory=tmp_path, timeout_s=280)
     print(done.stdout, done.stderr)
     run = tmp_path / "runs/latest"
-    events = [line for line in (run / "nodes/web/log").read_text().splitlines() if '{"event"' in line]
-    assert any("exit" in line for line in events)
-    assert last in events[-1]
+    _, after_exit = (run / "nodes/web/log").read_text().split('{"event": "exit"}', 1)
+    assert ('{"event": "healthy"}' in after_exit) == (behaviour == EXITS)
     verdict = json.loads((run / "verdict.json").read_text())
     assert code_without_lag(done.returncode, verdict) == code
     (fault,) = next(check for check in verdict["checks"] if check["name"] == "faults")["evidence"]["faults"]

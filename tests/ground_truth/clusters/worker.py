@@ -9,6 +9,8 @@ import socket
 import sys
 import threading
 import time
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -22,6 +24,10 @@ is_healthy = True
 
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
+        if self.path == "/data":
+            with suppress(OSError), closing(HTTPConnection(":".join(sys.argv[4:]), timeout=2)) as database:
+                database.request("GET", "/")
+                database.getresponse()
         self.send_response(200 if is_healthy else 503)
         self.send_header("Content-Length", "0")
         self.end_headers()
@@ -50,7 +56,7 @@ def answers(host: str, port: str) -> bool:
 def main(behaviour: str, host: str, port: str, *database: str) -> None:
     global is_healthy
     poisoned = Path("poisoned")
-    if poisoned.exists():
+    if behaviour == LOOPS and poisoned.exists():
         leave(1)
     time.sleep(float(os.environ.get("START_S", "0")))
     threading.Thread(target=ThreadingHTTPServer((host, int(port)), Handler).serve_forever, daemon=True).start()

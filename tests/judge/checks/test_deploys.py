@@ -127,6 +127,14 @@ def test_a_version_is_broken_if_nothing_else_explains_its_failures(tmp_path, fai
     assert [ruling.kind for ruling in check.rulings] == [BROKEN_VERSION] * (verdict == "invalid")
 
 
+@pytest.mark.further
+@pytest.mark.parametrize(("service", "verdict"), [("web", "unknown"), ("app2", "invalid")])
+def test_a_version_is_not_blamed_while_another_service_restarts(tmp_path, service, verdict):
+    run = a_run(tmp_path, canary(), fails=[(4.5, 12.5)])
+    run.update_json("run.json", {"absences": [{"service": service, "down_ns": at(4.5), "has_exited": True}]})
+    assert judge(run).check("faults").verdict == verdict
+
+
 def with_traffic(run, times):
     """The users call app1. Somebody calls app2 and pay at these times."""
     members = [

@@ -88,27 +88,29 @@ def _failure(case: Case, latency: LatencyStore, fault: FaultRecord, deploy: Depl
     # Any version may need a while after a restart. The next one, usually the old one, shows how long.
     heals = (other.healed_ns or 0 for other in case.faults if other.deploy and other.deploy.service == deploy.service)
     next_s = min((math.ceil(at_ns / NS_PER_S) for at_ns in heals if at_ns > period[1]), default=0)
+    late_s = math.ceil(min(seconds.start + case.recovery_bound_s, seconds.stop))
 
-    def failures(name: str | None) -> int:
+    def is_broken(name: str | None) -> bool:
         ok, failed = _counts(latency, name, seconds.start, seconds.stop)
         ok_before, failed_before = _counts(latency, name, None, fault.requested_ns // NS_PER_S)
         is_chance = ((failed_before + 1) / (ok_before + failed_before + 1)) ** failed > _CHANCE
         if ok or failed < MIN_FAILURES or is_chance or accounting.explanation(Observation(NO_RECOVERY, name or "", "")):
-            return 0
+            return False
         ok_next, failed_next = _counts(latency, name, next_s, next_s + len(seconds))
         is_cured = ok_next > failed_next and not fault.error
-        late = (second for second in seconds if second - seconds.start >= bound_s)
-        return failed if is_cured or _counts(latency, name, next(late, seconds.stop), seconds.stop)[1] else 0
+        return is_cured or _counts(latency, name, late_s, seconds.stop)[1] > 0
 
-    bound_s, names = case.recovery_bound_s, latency.operations()
+    names = latency.operations()
     is_tolerated = any(accounting.explanation(Observation(NO_RECOVERY, name, "")) for name in names)
-    count, what = 0 if is_tolerated or _successes(case, latency, period) else failures(None), "request"
-    if not count and next_s:  # otherwise liveness decides on each name
-        broken = {name: failed for name in names if (failed := failures(name))}
-        count, what = sum(broken.values()), f"request of {name_some(list(broken))}"
-    text = f"the new version of {deploy.service} failed every {what}, {count:,} in a row"
-    text += ", until it was replaced" if next_s else ""
-    return Observation(BROKEN_VERSION, deploy.service, text, *period) if count else None
+    if not (is_tolerated or _successes(case, latency, period)) and is_broken(None):
+        what = "request"
+    elif next_s and (broken := list(filter(is_broken, names))):  # if it stayed, liveness decides on each name
+        what = f"request of {name_some(broken)}"
+    else:
+        return None
+    text = f"the new version of {deploy.service} failed every {what}"
+    text += " until it was replaced" if next_s else ""
+    return Observation(BROKEN_VERSION, deploy.service, text, *period)
 
 
 def _failed_rollout(deploy: Deploy, end_ns: int) -> Period | None:
@@ -121,12 +123,16 @@ def _failed_rollout(deploy: Deploy, end_ns: int) -> Period | None:
 
 
 def _is_excused(case: Case, fault: FaultRecord, period: Period) -> bool:
-    """Whether another fault, an outage from before the deploy or the script may have caused the failures."""
+    """Whether another fault or service, an outage from before the deploy or the script may have caused the failures."""
     others = (other for other in case.faults if other is not fault and other.took_effect)
     if any(
         other.requested_ns < period[1] - NS_PER_S and (other.healed_ns or math.inf) > fault.requested_ns
         for other in others
     ):
+        return True
+    exits = (absence for absence in case.info.absences if absence.has_exited)
+    exited = {absence.service for absence in exits if fault.requested_ns <= absence.down_ns < period[0] + NS_PER_S}
+    if exited - {fault.target, *fault.members}:
         return True
     begin_s = fault.requested_ns / NS_PER_S
     outages = (outage for impact in case.impacts if impact.fault is fault for outage in impact.outages.values())
