@@ -117,7 +117,9 @@ _OF_FAILURES: Final = _UNANSWERED | (
 _UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY, rules.LATE_RECOVERY})
 DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
-_OF_OUTAGES: Final = DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds", RECOVERY_LIMIT}
+_OF_OUTAGES: Final = (
+    DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {"thresholds", RECOVERY_LIMIT, services.LATE_SERVICE}
+)
 
 #: For a kind that fails a run, the kinds that it brings about. Of two that are equally bad, the earlier is the cause.
 SYMPTOMS: Final[dict[str, frozenset[str]]] = {
@@ -126,10 +128,10 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     "targets": frozenset({"faults"}),
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),
-    services.BROKEN_VERSION: _OF_OUTAGES | {services.LATE_SERVICE, services.RESTART, services.UNHEALTHY},
+    services.BROKEN_VERSION: _OF_OUTAGES | {services.RESTART, services.UNHEALTHY},
     **dict.fromkeys(
         sorted(DEATHS),
-        _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, services.LATE_SERVICE, load.SCRIPT_EXCEPTION, "faults"},
+        _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SCRIPT_EXCEPTION, "faults"},
     ),
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
     services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},

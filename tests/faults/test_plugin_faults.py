@@ -7,6 +7,7 @@ from importlib.metadata import EntryPoint
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.judge.outages.detection import only_slows
 from swarmproof.plugins import Fault, Hold, NoEffect, Recipe
 from swarmproof.running.plan.schema import load_plan
 from swarmproof.running.search.explore.candidates import candidates_of
@@ -109,6 +110,16 @@ def test_the_node_of_a_deadly_fault_is_expected_to_exit_and_is_restarted(install
     assert (node.pid, node.pids, engine.explains_death(node.process)) == (None, [], True)
     engine.end_load()
     assert node.answers()
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("trait", [True, False])
+def test_the_judge_knows_its_traits_from_the_record(install, sleeper, harness, trait):
+    install(only_slows=trait, is_deadly=not trait)
+    engine = harness(sleeper).engine
+    record = engine.inject("flag", "sleeper")
+    engine.end_load()
+    assert (only_slows(record), record.ends_nodes) == (trait, not trait)
 
 
 def explored(*, all_faults=False):
