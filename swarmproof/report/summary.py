@@ -17,6 +17,7 @@ from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
+from swarmproof.judge.observations.rules import LATE_RECOVERY
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.report.contents import Contents
@@ -176,6 +177,8 @@ class _Writer:
     def _recovery(self) -> str:
         answer, measured = self._answers[RECOVERY], recovery_text(self._contents)
         if problem := self._problem(RECOVERY):
+            if problem.kind == LATE_RECOVERY:
+                return self._because("too late", problem)
             text = self._because("failed" if answer.value is Value.NO else "unknown", problem)
             # The problem may be that of a service which the requests do not need.
             return f"{text}; {measured}" if measured and self._stored.check("liveness").verdict == VALID else text

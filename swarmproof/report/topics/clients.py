@@ -7,6 +7,7 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.answers import Value
 from swarmproof.records.measurements.during import filled_seconds, joined, periods_of, times_during, touched_seconds
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, roughly, some
@@ -24,6 +25,8 @@ def clients_text(contents: Contents, replies: Value) -> str:
     if not total.count:
         return "no request was completed"
     parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
+    if attempts := contents.latency.count_in(Role.CONNECT, FAILED):
+        parts[0] += f" (besides {some(attempts, 'connection attempt')})"
     if total.unknown:
         parts.append(f"{count(total.unknown)} had an unknown outcome")
     if wrong := wrong_replies(contents):

@@ -18,6 +18,7 @@ import pytest
 
 import swarmproof
 from swarmproof.commands import plans, search
+from swarmproof.core.details import wants_details
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
 from swarmproof.records.run.run_info import EvidenceBounds
@@ -151,7 +152,7 @@ OPTIONS = {
     "max_runs": 7,
     "write": Path("short.toml"),
     "plan": Path("moved.toml"),
-    **dict.fromkeys(("web", "dry_run", "keep_data", "only_summary", "private_logs", "quiet"), True),
+    **dict.fromkeys(("web", "dry_run", "keep_data", "only_summary", "private_logs", "quiet", "details"), True),
     **dict.fromkeys(("as_json", "all_faults", "fail_fast"), True),
 }
 
@@ -344,6 +345,7 @@ def parameters_of(command) -> list[str]:
     [(plans.run, {}), (plans.run, {"repeat": 3}), (search.capacity, {}), (search.explore, {}), (search.shrink, {})],
     ids=["run", "repeat", "capacity", "explore", "shrink"],
 )
+@pytest.mark.usefixtures("without_details")
 def test_every_option_of_a_command_matters(command, given):
     values = {"target": [{"kind": "raft"}], "thresholds": {"p99": "< 1s"}}
     base = outcome(values, command, **given)
@@ -355,7 +357,7 @@ def test_every_option_of_a_command_matters(command, given):
             assert execution.override(Plan(load=LOAD), execution.Overrides(private_logs=True)).private_logs
             continue
         changed = outcome(values, command, **given | {name: value})
-        assert changed != base, name
+        assert changed != base or (name == "details" and wants_details()), name
         needs_another = ("master_bind_host", "master_bind_port", "budget", "max_disk", "web", "dry_run")
         assert changed is not None or name in (*needs_another, "expect_workers"), name
 
