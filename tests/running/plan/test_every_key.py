@@ -275,7 +275,8 @@ def test_a_key_of_a_stage_matters(key):
 @pytest.mark.parametrize("key", EvidenceBounds.__annotations__)
 def test_a_key_of_the_evidence_reaches_a_check(key):
     assert_matters({}, {"evidence": {key: 7}})
-    assert any(f'required("{key}"' in file.read_text() for file in PACKAGE.rglob("*.py"))
+    sources = (file.read_text() for file in (PACKAGE / "judge").rglob("*.py"))
+    assert any(f'required("{key}"' in text or f".evidence.{key}" in text for text in sources)
 
 
 @pytest.mark.extended
