@@ -16,6 +16,7 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.summary import Summary
 
 #: What a run can be called that has no verdict.
@@ -91,7 +92,7 @@ def _judged(summary: Summary, verdict: dict[str, Any], problems: Sequence[str]) 
         explanation = mapping(check.get("explanation")).get("sentence")
         checks.append((name, outcome, f"{reason}. {explanation}" if explanation else reason))
         example = example or mapping(check.get("counterexample")) or None
-    result = result_of(verdict, problems)
+    result = result_of(StoredVerdict.from_json(verdict), problems)
     checks += [("observed", "note", text) for text in result.observed]
     checks += [("left behind", "note", text) for text in result.left_behind]
     checks += [("not checked", "note", text) for text in result.not_checked]
