@@ -227,7 +227,7 @@ class _Writer:
         if dead_users(self._contents):
             return "handle failed requests in on_start, so that all users keep running"
         if self._contents.info.targets and not injected(self._contents):
-            return "nothing to fix; to test the recovery, add a --fault, or let `swarmproof explore` choose some"
+            return "nothing to fix; to test the recovery, inject a fault, or let `swarmproof explore` choose some"
         if injected(self._contents) and self._answers[DATA].value is Value.NOT_ASKED:
             return "nothing to fix; if the system stores data, add a Ledger to check that none is lost"
         return "nothing to fix"

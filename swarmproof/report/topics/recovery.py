@@ -75,11 +75,11 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         return story
     if not after_s:
         return f"{story}, without an outage"
-    # After a failover, the requests work before the victim is back.
+    # After a failover the requests work before the victim is back, and after a restart of its clients much later.
     is_back = is_simple and all(_was_restarted_within(fault, after_s) for fault in faults)
     return f"{story}, and {'was back' if is_back else 'requests worked again'} within {at_most(after_s)}"
 
 
 def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:
     away_s = fault.times.away_s
-    return fault.healed_ns is not None and away_s is not None and away_s <= time_s
+    return fault.healed_ns is not None and away_s is not None and time_s / 2 <= away_s <= time_s
