@@ -13,7 +13,7 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages import costs, detection, figures, impact, periods, request_timeline, symptoms
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.availability import Availability
-from swarmproof.judge.outages.baseline import MIN_G, MIN_SHARE, Counts, tolerated_share
+from swarmproof.judge.outages.baseline import BY_CHANCE, MIN_G, MIN_SHARE, Counts, tolerated_share
 from swarmproof.judge.outages.figures import (
     AROUND_S,
     BACK_FACTOR,
@@ -24,7 +24,7 @@ from swarmproof.judge.outages.figures import (
     STEP_NS,
 )
 from swarmproof.judge.outages.history import NO_KEY, ROW, Bools, Ints, UserHistory, operation_rows
-from swarmproof.judge.outages.periods import BY_CHANCE, MIN_FAILURES, Period
+from swarmproof.judge.outages.periods import MIN_FAILURES, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.histories.operations import Operation

@@ -197,7 +197,7 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
         # Chosen from many periods, one that began after a recovery needs more.
         is_proven = chance < BY_CHANCE / (10 if outage.has_resumed else 1)
         if is_proven or (is_unbroken and is_plain and not is_flaky):
-            outage.chance = 0.0 if is_unbroken and (is_proven or together.failed >= IN_A_ROW) else chance
+            outage.chance = 0.0 if is_unbroken and together.failed >= IN_A_ROW else chance
         elif is_flaky and chance > LUCK and outage.has_ended:
             last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
             early = (part for part in outage.incidents if part.first_s < deadline_s)

@@ -14,7 +14,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, support
 from swarmproof.judge.outages.closing import Closing, have_stopped
-from swarmproof.judge.outages.detection import Impact, State
+from swarmproof.judge.outages.detection import Impact, Outage, State
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.subjects import Requests
@@ -110,12 +110,19 @@ def _missed(found: Outages) -> Iterator[tuple[str, bool]]:
     requests = found.requests
     for impact in found.impacts:
         for name, outage in impact.outages.items():
-            if outage.state is State.FAILS and outage.chance < _CERTAIN and not requests.expects_no_recovery(name):
+            if _is_certain(outage, impact) and not requests.expects_no_recovery(name):
                 yield name, outage.has_ended and outage.end_s + MIN_CLOSING_S <= requests.end_s
     for incident in found.unplanned:
         is_lasting = not incident.has_ended and incident.at_least_s >= requests.bound_s
         if is_lasting and incident.symptom in (FAILED, HUNG) and not requests.expects_no_recovery(incident.name):
             yield incident.name, False
+
+
+def _is_certain(outage: Outage, impact: Impact) -> bool:
+    """A relapse that has only just begun may end while the users stop, and would then convict nobody."""
+    late = (part for part in outage.incidents if part.last_s >= impact.deadline_s)
+    is_lasting = any(part.first_s <= impact.deadline_s or part.last_s - part.first_s >= impact.bound_s for part in late)
+    return outage.state is State.FAILS and outage.chance < _CERTAIN and (is_lasting or outage.has_ended)
 
 
 def _stands_still(whole: Availability) -> bool:
