@@ -39,7 +39,7 @@ class Kind(NamedTuple):
     if_unknown: str = ""
 
 
-_READ_BACK: Final = "see in the run's logs/ why the data could not be read back"
+_READ_BACK: Final = "see in the server's log why the data could not be read back"
 _WRITE_AND_READ: Final = "make sure that writes succeed, and that every node answers the final reads"
 _DURABLE: Final = "acknowledge a write only after it is committed, synced and replicated"
 _ISOLATE: Final = "raise the isolation level, or set `claims` to what the store promises"
@@ -103,7 +103,7 @@ KINDS: Final[dict[str, Kind]] = {
     "observations": Kind(TEST),
     NOTHING_EXAMINED: Kind(TEST, "", "run longer, and make sure that the users' writes and reads succeed"),
     FAILED_CHECKER: Kind(TEST, "", "install the workload's plugin, and check what the store's methods return"),
-    HARNESS_ERROR: Kind(TEST, "fix this error with the help of the run's logs/, and run again"),
+    HARNESS_ERROR: Kind(TEST, "fix this error with the help of the logs in the run's nodes/, and run again"),
 }
 #: For the check of a plugin.
 DEFAULT_KIND: Final = Kind(REPLIES, _EXAMPLE, "see with --details what the check lacks, and run again")

@@ -20,6 +20,7 @@ from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.observations.rules import LATE_RECOVERY
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
+from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
@@ -212,12 +213,18 @@ class _Writer:
         if problem := self._problem(TEST):
             parts = [self._because("not sound", problem), died]
         elif answer.value is Value.YES:
-            parts = [f"sound, but {died}" if died else "sound"]
+            flaws = " and ".join(filter(None, [died, "too short to show the recovery" * self._is_too_short()]))
+            parts = [f"sound, but {flaws}" if flaws else "sound"]
         else:
             parts = [answer.sentence, died]
         if omitted := len(self._result.not_checked):
             parts.append(f"{count(omitted)} {'things were' if omitted > 1 else 'thing was'} not checked (--details)")
         return "; ".join(filter(None, parts))
+
+    def _is_too_short(self) -> bool:
+        phases = self._contents.info.phases
+        is_open = self._answers[RECOVERY].value is Value.UNKNOWN
+        return is_open and bool(phases) and phases[-1].name in (FAULTS, DEADLINE)
 
     def _suggestion(self) -> str:
         """For a run that passed: how to deal with an observation, or to ask a question that it left out."""

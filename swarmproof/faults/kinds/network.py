@@ -274,8 +274,8 @@ class Toxics(_LinkFault):
         seen: dict[str, str | None] = {}
         for text, hits in self._hits_by_link(injection, now).items():
             touched, links = sum(count > 0 for count in hits), count_links(injection.memory["toxics"])
-            times = "once" if sum(hits) == 1 else f"{sum(hits)} times"
-            seen[text] = f"{text} acted {times} on {touched} of {links}" if touched else None
+            acted = "acted" if sum(hits) == 1 else f"acted {sum(hits)} times"  # the total follows at the heal
+            seen[text] = f"{text} {acted} on {touched} of {links}" if touched else None
         silent = [toxic for toxics in asked.values() for toxic in toxics if is_silent(toxic)]
         if silent:
             words = self._silence(injection, now, sorted({toxic.direction for toxic in silent}))

@@ -39,7 +39,7 @@ OVERLOAD: Final = "overload"
 
 RUN_LONGER: Final = "leave out the run time or raise it, so that the load outlasts the recovery deadline"
 FIND_OUTAGE: Final = "see in the server's log why it still fails, or raise recovery_within_s if it is only slow"
-READ_LOG: Final = "see in the run's logs/ why the service is down, or raise recovery_within_s if it is only slow"
+READ_LOG: Final = "see in nodes/NAME/log why the service is down, or raise recovery_within_s if it is only slow"
 _FRESH_READS: Final = "read from the primary and past any cache, or add --tolerate stale"
 
 
@@ -132,7 +132,7 @@ RULES: Final[dict[str, Rule]] = {
         True,
         ("restarts",),
         is_always_listed=True,
-        next_step="see in the run's logs/ why it exited, or add --tolerate restarts",
+        next_step="see in nodes/NAME/log why it exited, or add --tolerate restarts",
     ),
     services.EXIT: Rule(
         RECOVERY,
@@ -141,7 +141,7 @@ RULES: Final[dict[str, Rule]] = {
         False,
         ("exits",),
         is_always_listed=True,
-        next_step="see in the run's logs/ why it exited, or add --tolerate exits",
+        next_step="see in nodes/NAME/log why it exited, or add --tolerate exits",
     ),
     services.UNHEALTHY: Rule(
         RECOVERY,
@@ -150,7 +150,7 @@ RULES: Final[dict[str, Rule]] = {
         True,
         ("unhealthy", OVERLOAD),
         is_always_listed=True,
-        next_step="see in the run's logs/ why it was unhealthy, or add --tolerate unhealthy",
+        next_step="see in nodes/NAME/log why it was unhealthy, or add --tolerate unhealthy",
     ),
     services.UNHEALTHY_AT_END: Rule(
         RECOVERY,
@@ -227,10 +227,10 @@ RULES: Final[dict[str, Rule]] = {
     ),
     services.KUBERNETES_WARNING: Rule(RECOVERY, "Kubernetes recorded a warning event about a workload", NOTED, True),
     services.FAILED_HEAL: Rule(
-        TEST,
+        RECOVERY,
         "A fault could not be healed as planned",
         UNKNOWN,
-        next_step="see in the run's logs/ why the service or the heal command failed",
+        next_step="see in the report's table of faults why the restart or the heal command failed",
     ),
     services.LEADER_CHANGE: Rule(RECOVERY, "Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
     services.FAILED_HARNESS: Rule(
@@ -278,7 +278,7 @@ RULES: Final[dict[str, Rule]] = {
         TEST,
         "swarmproof's or Locust's own code raised an exception",
         UNKNOWN,
-        next_step="report it as a bug of swarmproof, with the traceback from the run's logs/",
+        next_step="report it as a bug of swarmproof, with the traceback from the logs in the run's nodes/",
     ),
     load.CUT_RESPONSE: Rule(
         REPLIES, "A streamed body broke off, which fails its request", NOTED, True, ("failures", OVERLOAD)

@@ -41,7 +41,7 @@ _REMARKS = {
     "problem": "Another problem",
     "exit": "Exit code",
     "leftover": "Left behind",
-    "failed": "Most frequent failure",
+    "failed": "Failed requests",
     "script": "Error in the script",
 }
 _MOST_REMARKS = 2

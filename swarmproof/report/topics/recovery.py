@@ -4,6 +4,7 @@ import math
 from typing import Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.run.faults import FaultRecord
@@ -44,7 +45,7 @@ def recovery_text(contents: Contents) -> str:
     length = at_most(time.after_s)
     if time.at_least_s and 0 < time.at_least_s < time.after_s - _RANGE_S:
         length = f"{math.floor(time.at_least_s * 10) / 10} to {length}"
-    text = f"every request worked again after {length}"
+    text = f"{'the requests' if time.too_rare else 'every request'} worked again after {length}"
     if not time.after_s:
         text = "the clients saw no outage"
     elif faults[1:]:
@@ -82,4 +83,6 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
 
 def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:
     away_s = fault.times.away_s
-    return fault.healed_ns is not None and away_s is not None and time_s / 2 <= away_s <= time_s
+    if fault.healed_ns is None or away_s is None:
+        return False
+    return away_s <= time_s <= 2 * (fault.healed_ns - fault.requested_ns) / NS_PER_S

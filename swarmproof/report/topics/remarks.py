@@ -40,7 +40,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "exit": [result.exit_note],
         "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
-        "failed": [] if are_failures_stated else [_failed_requests(load)],
+        "failed": [] if are_failures_stated else _failed_requests(load, 2 if problems else 1),
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
@@ -91,16 +91,20 @@ def _example(contents: Contents, problems: Sequence[Finding]) -> str:
     return ""
 
 
-def _failed_requests(load: LoadInfo) -> str:
+def _failed_requests(load: LoadInfo, shown: int) -> list[str]:
+    """The most frequent reasons. The first is usually the fault itself, so a run that failed needs the second too."""
     by_reason: dict[str, list[Failure]] = defaultdict(list)
     for failure in failures_of(LoadInfo(errors=load.errors).to_json()):
         by_reason[failure.text].append(failure)
     totals = {reason: sum(failure.count for failure in failures) for reason, failures in by_reason.items()}
     if not totals:
-        return ""
-    main = max(totals, key=totals.__getitem__)
-    names = name_some([failure.operation for failure in by_reason[main]], 2)
-    return f"{count(totals[main])} × {names}: {cut(main)}{_others(sum(totals.values()) - totals[main])}"
+        return []
+    texts = []
+    for reason in sorted(totals, key=totals.__getitem__, reverse=True)[:shown]:
+        names = name_some([failure.operation for failure in by_reason[reason]], 2)
+        texts.append(f"{count(totals.pop(reason))} × {names}: {cut(reason)}")
+    texts[-1] += _others(sum(totals.values()))
+    return texts
 
 
 def _exceptions(load: LoadInfo) -> str:

@@ -83,12 +83,12 @@ TRAFFIC = {"up_bytes": 1000, "down_bytes": 1000, "accepted": 3, "connections": 3
     ("toxic", "hit", "words"),
     [
         ("latency=5ms", {"down_latency_hits": 7}, "latency=5ms acted 7 times on 1 of 1 link"),
-        ("corrupt=1%", {"down_corrupt_hits": 1}, "corrupt=1% acted once"),
+        ("corrupt=1%", {"down_corrupt_hits": 1}, "corrupt=1% acted on"),
         ("up:slicer=64", {"up_slicer_hits": 2}, "up:slicer=64 acted 2 times"),
         ("limit_data=1KB", {"down_limit_data_hits": 1}, "limit_data=1KB acted"),
         ("duplicate=5%", {"down_duplicate_hits": 1}, "duplicate=5% acted"),
         ("drop=5%", {"down_drop_hits": 1}, "drop=5% acted"),
-        ("reset=4s", {"up_reset_hits": 1, "down_reset_hits": 1}, "reset=4s acted once"),
+        ("reset=4s", {"up_reset_hits": 1, "down_reset_hits": 1}, "reset=4s acted on"),
         ("reset=mid", {"down_reset_hits": 1}, "reset=mid acted"),
     ],
 )
@@ -154,7 +154,7 @@ def test_toxics_between_nodes_are_about_what_the_dialling_node_sends() -> None:
     link_control.add(down_latency_hits=1)
     assert seen(strike) == [None]
     link_control.add(up_latency_hits=1)
-    assert seen(strike) == ["latency=5ms acted once on 1 of 4 links"]
+    assert seen(strike) == ["latency=5ms acted on 1 of 4 links"]
 
 
 @pytest.mark.parametrize("toxic", ["duplicate=50%", "reorder=5%", "swap=5%", "drop=5%"])

@@ -22,5 +22,5 @@ def test_only_a_majority_is_noted(failures, notes):
     store.add(recorder.take())
     kill = FaultPeriod("kill", 1004 * S, 1004 * S, 1006 * S)
     deadlines = {kill: Deadline(5, "", kill.healed_ns)}
-    case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], deadlines=deadlines)
-    assert ["tolerate failures" in one.text for one in failed_requests(case)] == [True] * notes
+    case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], deadlines=deadlines, impacts=[])
+    assert ["tolerate failures" in one.next_step for one in failed_requests(case)] == [True] * notes

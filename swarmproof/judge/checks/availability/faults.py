@@ -200,7 +200,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
             return why, detail
         if read_back < at_risk:
             text = f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards"
-            return Advised(text, "see in the run's logs why the final reads failed", in_full=text), detail
+            return Advised(text, "see in the server's log why the final reads failed", in_full=text), detail
     return "", detail
 
 

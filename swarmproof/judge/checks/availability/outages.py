@@ -113,7 +113,8 @@ def how_to_decide(case: Case) -> str:
         return "give the fault an end, with `for` or `restart`, or add --tolerate unrecovered"
     if is_automatic or end_s >= last.deadline_s + MAX_CLOSING_S:
         return "add users, or inject the fault later, so that more requests can be compared"
-    if last.healed_s >= end_s:  # the heal may have been brought forward, so its time says too little
+    was_restarted = last.begin_s + (last.fault.times.away_s or math.inf) < end_s
+    if last.healed_s >= end_s and not was_restarted:  # the heal was brought forward, so its time says too little
         return f"leave out the run time, or let the load last {last.bound_s + LATE_WATCH_S:g} s beyond the heal"
     until_s = last.deadline_s + MAX_CLOSING_S
     if end_s < last.deadline_s:

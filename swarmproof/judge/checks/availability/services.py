@@ -143,6 +143,8 @@ def _with_deadline(
     if back_ns < load_end_ns:
         kind, what = LATE_SERVICE, f"recovered {after_s:.1f} s after {since}, past the deadline of {within_s:g} s"
         step = f"speed up its recovery, or set recovery_within_s = {math.ceil(_MARGIN * after_s)} in [evidence]"
+    elif observation.kind == EXIT:
+        step = f"see in the log of {observation.subject} why it exited"
     return replace(observation, kind=kind, text=f"{observation.subject} {what}: {observation.text}", next_step=step)
 
 

@@ -67,7 +67,8 @@ def with_finding(audit: Audit, conclusion: Conclusion, check: Check) -> Check:
     if check.verdict != INVALID or check.findings:
         return check
     if LOST in found and (ledger.follows or ledger.within_s):
-        return stating(check, next_step="retry work that was interrupted, or raise within= if it is only slow")
+        step = "store accepted work durably and resume it after a crash, or raise within= if it is only slow"
+        return stating(check, next_step=step)
     if found <= {LOST, DUPLICATED, kinds.STALE_READS}:
         return check
     if found & {LOST, kinds.LOST_EDITS, kinds.CAME_BACK}:
@@ -125,7 +126,7 @@ def _results(audit: Audit, conclusion: Conclusion, outcomes: Ints) -> dict[str, 
 
 def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) -> Iterator[str]:
     if lost := facts["lost"]:
-        missing = f"not done within {audit.ledger.within_s:g} s" if audit.ledger.within_s else "missing"
+        missing = f"still missing after {audit.ledger.within_s:g} s" if audit.ledger.within_s else "missing"
         least, total = "at least " if conclusion.gap else "", facts["acknowledged"]
         if leader := audit.ledger.follows:
             yield f"{missing} for {least}{grouped(lost)} of {plural(total, 'write')} found in {leader}"
