@@ -481,6 +481,7 @@ ELSEWHERE = {
     "registry; tests/systems/compose/test_own_compose_file.py builds the image",
     "kubectl --context staging label namespace shop swarmproof/faults=allowed": "needs a cluster; "
     "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
+    "python -m benchmarks.against ../released --rounds 1": "minutes, and needs a second checkout",
     ".ci/with-kubernetes DIR python -m benchmarks.pod_fleet": "minutes, and needs a cluster",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "

@@ -87,7 +87,10 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
             step += f"; if it may only be slow, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
         return Advised(f"did not recover: {seen}", step)
     if end_s >= last.deadline_s:
-        return Advised(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", how_to_decide(case))
+        step = f"see in the server's log why it fails; if that may be usual, {how_to_decide(case)}"
+        if outage.has_ceased:
+            step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
+        return Advised(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
     when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
     when = when if end_s > last.healed_s else "before the fault was healed"
     return Advised(f"had not recovered when the load ended, {when}", how_to_decide(case))
