@@ -16,6 +16,9 @@ ENOUGH: Final = math.ceil(math.log(LUCK, KEPT))
 IN_A_ROW: Final = math.ceil(math.log(LUCK, 0.5))
 #: Odds in favour of such a server that leave a doubt, if nothing failed in the baseline and if something did.
 _DOUBTFUL_ODDS: Final = (1.5, 4.0)
+#: After a baseline without a failure, so many leave a doubt, unless it was so short that this is likelier.
+_PERSISTENT: Final = 5
+_SUSPICIOUS: Final = 0.1
 #: A smaller rise in the share of failures is for the `fail_ratio` threshold.
 MIN_SHARE: Final = 0.02
 
@@ -47,7 +50,10 @@ def shows_recovery(baseline: Counts, closing: Counts) -> bool:
     """
     if closing.share <= baseline.share + MIN_SHARE or (closing.failed == 1 and closing.ok >= ENOUGH):
         return closing.ok > 0
-    if chance_of(baseline, closing) < LUCK:
+    chance = chance_of(baseline, closing)
+    if not baseline.failed and closing.failed >= _PERSISTENT and chance < _SUSPICIOUS:
+        return False
+    if chance < LUCK:
         return closing.share <= tolerated_share(baseline) and support(baseline, closing) > 0
     half_lost = (1 + baseline.share) / 2
     is_better_than_half = closing.share < half_lost and _deviance(closing, half_lost) > _LUCKY_G

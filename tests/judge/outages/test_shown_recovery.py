@@ -16,6 +16,8 @@ from tests.judge.outages.test_bounds import holds
         ((10, 0), (1, 0), True),
         ((0, 0), (1, 0), True),
         ((1000, 0), (990, 10), True),
+        ((90, 0), (282, 12), False),
+        ((87, 3), (282, 12), True),
         ((90, 10), (17, 3), True),
         ((10, 0), (0, 0), False),
         ((10, 0), (4, 1), False),
