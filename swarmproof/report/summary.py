@@ -182,7 +182,9 @@ class _Writer:
                 return self._because("too late", problem)
             text = self._because("failed" if answer.value is Value.NO else "unknown", problem)
             # The problem may be that of a service which the requests do not need.
-            return f"{text}; {measured}" if measured and self._stored.check("liveness").verdict == VALID else text
+            return (
+                f"{text}, although {measured}" if measured and self._stored.check("liveness").verdict == VALID else text
+            )
         if answer.value is Value.NOT_ASKED:
             is_skipped = injected(self._contents) and not answer.findings  # as by the first releases
             return "not checked" if is_skipped else f"not tested: {answer.sentence}"

@@ -65,6 +65,14 @@ def test_refused_connections_do_not_flatter_the_response_times(tmp_path, during,
     assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"p99 64 ms before the fault, {ending}")
 
 
+def test_a_slowdown_that_outlasts_the_fault_is_mentioned(tmp_path):
+    contents, recorder = killed(tmp_path), LatencyRecorder()
+    for at_ns in range(115 * S, 119 * S, 10 * MS):
+        recorder.record("GET /", at_ns, at_ns, at_ns + 900 * MS, OK)
+    contents.latency.add(recorder.take())
+    assert "900 ms at the end" in clients_text(contents, Value.YES)
+
+
 def test_without_a_ledger_the_headline_has_the_fault_and_the_invariant(tmp_path):
     invariant = passed("invariant sum", invariant="sum")
     invariant.family = "invariant"

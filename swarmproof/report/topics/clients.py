@@ -15,6 +15,9 @@ from swarmproof.report.numbers import count, roughly, some
 #: A median that rose by this factor, and by this much, is mentioned. A cold start can hide that rise in the p99.
 _SLOWER: Final = 1.5
 _NOTICEABLE_US: Final = 20_000
+#: A slowdown that outlasts the faults is mentioned from this factor on, if both medians have so many requests.
+_MUCH_SLOWER: Final = 3
+_FOR_MEDIAN: Final = 10
 #: A longer response time is that of a request which waited for the fault.
 _WAIT_US: Final = 500_000
 
@@ -36,7 +39,7 @@ def clients_text(contents: Contents, replies: Value) -> str:
     elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
         parts.append("none was wrong" if replies is Value.YES else "no wrong reply was seen")
     if contents.response_times is None:
-        contents.response_times = _response_times(contents)
+        contents.response_times = _response_times(contents) + _lasting_slowdown(contents)
     return "; ".join(filter(None, [", ".join(parts), contents.response_times]))
 
 
@@ -75,6 +78,21 @@ def _response_times(contents: Contents) -> str:
     is_slower = before.total and p50_us > max(_SLOWER * p50_before_us, p50_before_us + _NOTICEABLE_US)
     median = f"; p50 rose from {_shown(p50_before_us)} to {_shown(p50_us)}" if is_slower and successes else ""
     return f"{text} during {them}{median}"
+
+
+def _lasting_slowdown(contents: Contents) -> str:
+    """Compare the time before the faults with the second half of that after them, when caches are warm again."""
+    store, faults = contents.latency, [fault for fault in contents.faults if fault.took_effect]
+    heals_ns = [fault.healed_ns or 0 for fault in faults]
+    if not faults or not all(heals_ns):
+        return ""
+    stop = (store.newest_second() or 0) + 1
+    before = store.waited(None, None, min(fault.requested_ns for fault in faults) // NS_PER_S)
+    after = store.waited(None, (max(heals_ns) // NS_PER_S + stop) // 2 + 1, stop)
+    before_us, after_us = before.percentile_us(50), after.percentile_us(50)
+    if min(before.total, after.total) < _FOR_MEDIAN or after_us < _MUCH_SLOWER * before_us + _NOTICEABLE_US:
+        return ""
+    return f"; p50 was still {_shown(after_us)} at the end ({_shown(before_us)} before)"
 
 
 def _count(store: LatencyStore, seconds: set[int], *outcomes: int) -> int:
