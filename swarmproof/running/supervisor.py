@@ -89,6 +89,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.ended = threading.Event()
         self.progress: dict[str, Any] = {}
         self.phase = CurrentPhase()
+        self.load_can_wait = False
         # loading | settling | judging | judged, as reported by the command `status`.
         self.stage = "loading"
         #: Whether the web UI's next test must wait for the exports of the last one.
@@ -107,7 +108,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             needs_links = any(table.link_kinds and not table.own_networks for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
             context = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
-            context = context._replace(has_had_fault=self._has_had_fault)
+            context = context._replace(has_had_fault=self._has_had_fault, load_can_wait=lambda: self.load_can_wait)
             self._hub = private.create_hub(context) if private else None
             isolated = private.isolated if private else ()
             self.targets: list[Target] = build_targets(tables, context._replace(hub=self._hub), isolated)

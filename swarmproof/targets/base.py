@@ -350,6 +350,7 @@ class Context(NamedTuple):
     seen_by: Callable[[str, Mapping[str, Referable]], Mapping[str, Referable]] = lambda name, targets: targets
     hub: "Hub | None" = None  # set if each member gets a network namespace
     has_had_fault: Callable[[], bool] = lambda: False  # whether a fault has begun in this run
+    load_can_wait: Callable[[], bool] = lambda: False  # whether a load is running that lasts until the recovery
 
     def host_of(self, name: str) -> str:
         """The address at which this member must listen."""

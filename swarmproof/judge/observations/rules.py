@@ -230,7 +230,7 @@ RULES: Final[dict[str, Rule]] = {
         RECOVERY,
         "A fault could not be healed as planned",
         UNKNOWN,
-        next_step="see in the report's table of faults why the restart or the heal command failed",
+        next_step="fix the cause of that error, or raise the target's ready_within if it only starts slowly",
     ),
     services.LEADER_CHANGE: Rule(RECOVERY, "Another node became the leader", NOTED, True, ("elections", OVERLOAD)),
     services.FAILED_HARNESS: Rule(

@@ -52,6 +52,7 @@ class PhaseWatch:
         if (resolved.ends_by_evidence or self._runs_until_stop) and not (self.length_s or load.has_shape):
             self._tail = LatencyTail(run, start_ns)
             supervisor.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
+        supervisor.load_can_wait = self._tail is not None and not self._runs_until_stop
 
     @property
     def has_ended_load(self) -> bool:

@@ -42,7 +42,7 @@ class CommandTable(DataTable):
     cwd: PathText | None = None
     """Working directory; the plan's folder by default."""
     ready_within: Duration = 30.0
-    """Timeout of the readiness probe."""
+    """Timeout of the readiness probe. Unless it is set, a restart under a load without a run time may take 120 s."""
     data: PathText | None = None
     """An existing data folder, relative to `cwd`. Disk faults need this key or `{data}`."""
     instances: int | None = Field(None, ge=1, le=64)
@@ -219,6 +219,8 @@ class CommandTable(DataTable):
         return ("url",) if self.host else ()
 
     def build(self, context: Context) -> Target:
+        if "ready_within" in self.model_fields_set:
+            context = context._replace(load_can_wait=lambda: False)
         create: Callable[..., Target] = CommandTarget
         if self.nodes:
             create = partial(

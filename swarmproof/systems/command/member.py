@@ -15,6 +15,8 @@ from swarmproof.targets.runtime.sockets.ports import require_free
 
 #: A program may open its loopback listener before the others.
 _BOUND_WITHIN_S = 3.0
+#: A restart may have data to recover, and competes with the load.
+_RESTART_WITHIN_S = 120.0
 
 
 class CommandMember(Member):
@@ -50,7 +52,7 @@ class CommandMember(Member):
             self.endpoint = (self.host, self.endpoint[1])
         self._data = data
         self._ready = ready
-        self._ready_within_s = ready_within_s
+        self._ready_within_s, self._load_can_wait = ready_within_s, around.load_can_wait
         self.process = around.member_node(name, command, env=env, cwd=cwd)
 
     @property
@@ -72,7 +74,8 @@ class CommandMember(Member):
         self.process.start()
 
     def wait_until_ready(self, timeout_s: float | None = None) -> None:
-        within_s = self._ready_within_s if timeout_s is None else timeout_s
+        usual_s = _RESTART_WITHIN_S if self._load_can_wait() else self._ready_within_s
+        within_s = usual_s if timeout_s is None else timeout_s
         if isinstance(self._ready, RunningReady):
             self.process.wait_for_exit(min(self._ready.for_s, within_s))
             self.process.wait_until(self.answers, within_s, "keep running")

@@ -55,6 +55,17 @@ def test_a_load_ends_by_itself_after_all_five_phases(tmp_path, options):
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize(("limit", "is_healed"), [("", True), ('ready_within = "30s"\n', False)])
+def test_a_restart_may_outlast_only_the_default_limit_of_a_start(tmp_path, limit, is_healed):
+    plan = tmp_path / write_plan(tmp_path, "safe", QUICK)
+    wrapper = json.dumps(["sh", "-c", 'test -e {data}/orders && sleep 35; exec "$@"', "sh"])[:-1]
+    plan.write_text(plan.read_text().replace("command = [", f"{limit}command = {wrapper}, "))
+    result = run_plan(plan, faults=[KILL], out=tmp_path / "runs", timeout=250)
+    assert (code_of_run(result.exit_code, result.directory) == 0) == is_healed, result.output
+    assert bool(read_faults(latest(tmp_path))[0].error) != is_healed
+
+
+@pytest.mark.extended
 def test_a_server_that_fails_after_its_first_recovery_is_invalid(tmp_path):
     plan = tmp_path / write_plan(tmp_path, "safe", QUICK)
     wrapper = json.dumps(["sh", "-c", 'test -e {data}/orders && exec timeout 4 "$@"; exec "$@"', "sh"])[:-1]
