@@ -152,6 +152,8 @@ def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
         return []
     outages = outages_around(ALL_NAMES, whole, [(begin_s, begin_s)], [impact.begin_s, impact.next_s])
     found = [outage for outage in outages if outage.last_s >= impact.first and outage.first_s < impact.healed_s]
+    if not found and resumed_s - whole.successes.before(begin_s) + 2 * whole.blur_s < IN_FLIGHT_S:
+        return []  # no outage fits between these successes, as when a replacement was ready before its victim exited
     impact.is_blackout = True
     impact.resumed_s = found[-1].end_s if found and found[-1].has_ended else resumed_s + whole.blur_s
     return [outage for outage in found if outage.has_ended]

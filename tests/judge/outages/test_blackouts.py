@@ -57,3 +57,8 @@ def test_successes_during_the_fault_show_that_there_was_no_outage() -> None:
     for offset_s in OFFSETS:
         impact = impact_of(offset_s, [(3.3, 3.305, True), (3.7, 3.705, True)])
         assert (impact.outage_s, impact.recovery_s) == (0, 0), offset_s
+
+
+def test_a_fault_between_two_close_successes_caused_no_outage() -> None:
+    impact = impact_of(0.5, [(3.02, 3.025, True), (3.22, 3.225, True)], heal_s=3.25)
+    assert (impact.outage_s, impact.recovery_s) == (0, 0)

@@ -315,7 +315,9 @@ def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(i
     assert done.returncode == 0, done.stdout + done.stderr
     load = stored(tmp_path, "run.json")["load"]
     assert load["host"].startswith("http://web.swarmproof-")
-    assert load["errors"]
+    # The replacement may be ready before the old pod exits, so no request has to fail.
+    faults = next(check for check in stored(tmp_path, "verdict.json")["checks"] if check["name"] == "faults")
+    assert (faults["evidence"]["took_effect"], faults["examined"]["nodes"]) == (1, ["web"])
     assert not load["lost_workers"]
 
 
