@@ -16,7 +16,6 @@ from swarmproof.targets.stores.systems import PODS
 #: A budget's status lags behind its pods, so a refusal is final only after this long.
 _BUDGET_LAG_S: Final = 2.0
 _AGAIN_S: Final = 0.5
-_TOO_MANY_REQUESTS: Final = 429
 
 
 class Delete(Fault):
@@ -78,6 +77,8 @@ class Delete(Fault):
         except BaseException:
             pod.removed_ns = 0
             raise
+        pod.removed_ns = member.workload.namespace.last_sent_ns
+        injection.postponed_to_ns = injection.postponed_to_ns or pod.removed_ns
         _removed(injection)[member] = pod
 
     def _request(self, member: PodMember, pod: Pod) -> None:
@@ -101,7 +102,6 @@ class Evict(Delete):
     def inject(self, injection: Injection) -> None:
         first, *others = _members(injection)
         self._evict(injection, first, _BUDGET_LAG_S)
-        injection.in_force_ns = _removed(injection)[first].removed_ns
         injection.memory["others"] = others
 
     def follow(self, injection: Injection) -> None:
@@ -138,7 +138,7 @@ class Evict(Delete):
         try:
             member.workload.namespace.create("pods", eviction, below=(pod.name, "eviction"))
         except ApiError as error:
-            if error.status == _TOO_MANY_REQUESTS and "disruption budget" in error.detail:
+            if error.is_over_budget:
                 raise _OverBudget(f"a PodDisruptionBudget refused the eviction of pod {pod.name}") from error
             raise
 

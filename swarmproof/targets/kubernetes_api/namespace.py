@@ -81,6 +81,11 @@ class Namespace:
             raise TargetError(f"{name!r} is not a namespace's name: use up to 63 lowercase letters, digits and hyphens")
         self.name, self.context, self._api = name, api.context, api
 
+    @property
+    def last_sent_ns(self) -> int:
+        """See `Api.last_sent_ns`."""
+        return self._api.last_sent_ns
+
     def describe(self) -> Object:
         """The Namespace object itself."""
         return self._api.call("GET", f"/api/v1/namespaces/{self.name}")

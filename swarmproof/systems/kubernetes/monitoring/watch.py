@@ -71,7 +71,9 @@ class Watch:
         for body in [body for uid, body in self._known.items() if uid not in listed]:
             self._deliver(body, is_gone=True)
         for body in snapshot["items"]:
-            self._deliver(body, is_gone=False)
+            known = self._known.get(body["metadata"]["uid"])
+            if known is None or _version_of(known) != _version_of(body):
+                self._deliver(body, is_gone=False)
         self._version, self._current_ns = _version_of(snapshot), time.monotonic_ns()
 
     def _deliver(self, body: Object, *, is_gone: bool) -> None:
@@ -108,15 +110,19 @@ class Watch:
         self._failing = None
 
     def _round(self) -> None:
-        began_ns = time.monotonic_ns()
+        asked_ns, sent_ns = time.monotonic_ns(), 0
         for change, body in self._namespace.watch(self.resource, self._version, for_s=_ROUND_S):
             if self._closed.is_set():
                 return
+            sent_ns = sent_ns or self._namespace.last_sent_ns
             if change != "BOOKMARK":
+                if sent_ns - asked_ns > _TOLERATED_GAP_NS > time.monotonic_ns() - sent_ns:  # it may be a late replay
+                    self._gaps.append(Gap(asked_ns, sent_ns, "throttling or a slow login delayed the watch"))
                 self._deliver(body, is_gone=change == "DELETED")
             self._version, self._current_ns = _version_of(body), time.monotonic_ns()
-        if time.monotonic_ns() - began_ns > 2 * _ROUND_S * 1e9:
-            self._gaps.append(Gap(began_ns, time.monotonic_ns(), "the API server stalled"))
+        sent_ns = sent_ns or self._namespace.last_sent_ns
+        if time.monotonic_ns() - sent_ns > 2 * _ROUND_S * 1e9:
+            self._gaps.append(Gap(sent_ns, time.monotonic_ns(), "the API server stalled"))
 
 
 def _version_of(body: Object) -> str:
