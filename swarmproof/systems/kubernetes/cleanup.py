@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from swarmproof.targets.kubernetes_api import ApiError, Cluster
+from swarmproof.targets.kubernetes_api import ApiError, Cluster, Namespace
 from swarmproof.targets.runtime.errors import TargetError
 
 GONE_WITHIN_S: Final = 45.0
@@ -31,6 +31,21 @@ def remove_namespace(cluster: Cluster, name: str, run: str) -> None:
             if time.monotonic() > deadline:
                 raise TargetError(f"the namespace {name} is being deleted, but pod {pods[0]} is still there")
             time.sleep(_AGAIN_S)
+
+
+def describe_retained_volumes(cluster: Cluster, namespace: Namespace) -> str:
+    """Name the volumes that will outlast the namespace; "" if none will. They are the cluster's, so we leave them."""
+    try:
+        bound = filter(None, (claim["spec"].get("volumeName") for claim in namespace.list("persistentvolumeclaims")))
+        volumes = {name: cluster.read(f"/api/v1/persistentvolumes/{name}")["spec"] for name in bound}
+    except TargetError:
+        return f"the volumes of {namespace.name} could not be read; any with the reclaim policy Retain will remain"
+    if retained := [name for name, spec in volumes.items() if spec.get("persistentVolumeReclaimPolicy") == "Retain"]:
+        return (
+            "these PersistentVolumes have the reclaim policy Retain, and stay Released with the run's data until you "
+            f"delete them and their storage: {', '.join(retained)}"
+        )
+    return ""
 
 
 def command_for(cluster: Cluster, name: str, run: str) -> str:

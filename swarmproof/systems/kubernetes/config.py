@@ -10,10 +10,11 @@ from pydantic import Field, PrivateAttr, model_validator
 from swarmproof.systems.kubernetes import preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
-from swarmproof.systems.kubernetes.copying import exposure, isolation, neighbours
+from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, neighbours, requirements
 from swarmproof.systems.kubernetes.copying.manifests import read_manifests, remember_secrets, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
+from swarmproof.systems.kubernetes.copying.pull_secrets import parse_pull_secrets
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
@@ -27,6 +28,7 @@ from swarmproof.targets.tables import Duration, PathText, TargetTableBase
 #: The tables of one namespace share a stack within each supervisor.
 _stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
 _LISTED: Final = {**RESOURCES, "Service": "services", "Ingress": "ingresses"}
+_ONLY_WITH_MANIFESTS: Final = ("exclude", "external", "pull_secrets", *Choices._fields)
 
 
 class KubernetesTable(TargetTableBase):
@@ -51,6 +53,8 @@ class KubernetesTable(TargetTableBase):
     """With `manifests`: objects to leave out, as `"Kind/name"` or `"Kind"`."""
     external: list[str] = Field([])
     """With `manifests`: hosts outside the namespace that its pods may use, such as `"mail.tools.svc"`."""
+    pull_secrets: list[str] = Field([], max_length=16)
+    """With `manifests`: registry logins to copy from the cluster for all pods of the run, as `"NAMESPACE/NAME"`."""
     expose: bool = False
     """With `manifests`: the Services that the plan uses keep their type and restrictions, and may become public."""
     safe_to_copy: list[str] = Field([])
@@ -65,6 +69,7 @@ class KubernetesTable(TargetTableBase):
     _definition: Definition | None = PrivateAttr(None)
     _names: Names | None = PrivateAttr(None)
     _excluded: list[Object] = PrivateAttr([])
+    _unused_hooks: list[str] = PrivateAttr([])
 
     @model_validator(mode="after")
     def _consistent(self) -> Self:
@@ -72,7 +77,7 @@ class KubernetesTable(TargetTableBase):
             raise ValueError("give either `manifests`, for a fresh namespace, or an existing `namespace`")
         if self.clock or self.links:
             raise ValueError("`clock` and `links` do not apply to pods")
-        for key in ("workloads", "public_hosts") if self.manifests else ("exclude", "external", *Choices._fields):
+        for key in ("workloads", "public_hosts") if self.manifests else _ONLY_WITH_MANIFESTS:
             if getattr(self, key):
                 raise ValueError(f"`{key}` applies only with `{'namespace' if self.manifests else 'manifests'}`")
         if both := sorted({*self.safe_to_copy} & {*self.safe_to_omit}):
@@ -96,6 +101,7 @@ class KubernetesTable(TargetTableBase):
             definition.real_hosts = self._names.real_hosts if self._names else ()
             definition.fault_image = self.fault_image
             definition.excluded = self._excluded
+            definition.pull_secrets = parse_pull_secrets(self.pull_secrets, objects)
             definition.choices = Choices(self.expose, self.safe_to_copy, self.safe_to_omit)
             if self.ingress:
                 definition.use_ingress(self.ingress)
@@ -103,6 +109,7 @@ class KubernetesTable(TargetTableBase):
                 definition.check_services()
                 exposure.check(definition)
                 list(isolation.differences(definition, self._names))
+                requirements.missing(definition)
             self._definition = definition
         except TargetError as error:
             raise ValueError(str(error)) from error
@@ -116,6 +123,8 @@ class KubernetesTable(TargetTableBase):
         known = {name for one in objects for name in (one["kind"], title(one))}
         if unknown := [name for name in self.exclude if name not in known]:
             raise ValueError(f"exclude: the manifests have no {unknown[0]}")
+        self._unused_hooks = [title(body) for body in objects if not hooks.is_installed(body)]
+        objects = list(filter(hooks.is_installed, objects))
         self._excluded = [body for body in objects if body["kind"] in self.exclude or title(body) in self.exclude]
         objects = [body for body in objects if body not in self._excluded]
         self._names = Names(objects, self.external)
@@ -149,13 +158,23 @@ class KubernetesTable(TargetTableBase):
             exposure.check(self.definition)
 
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
-        return list(isolation.differences(self.definition, self._names)) if self._names else []
+        if not self._names:
+            return []
+        return [*isolation.differences(self.definition, self._names), *requirements.warnings(self.definition)]
 
     def preflight_faults(self, faults: Sequence[FaultUse]) -> list[str]:
         self.definition.planned_faults = [fault for fault in faults if preflight.concerns(self.definition, fault)]
         lines = preflight.check_plan(self.definition, self.namespace or "swarmproof-new", faults)
         if self._names:
             neighbours.check(self.definition.cluster, self._names)
+        for secret in self.definition.pull_secrets:
+            preflight.require(self.definition, "swarmproof-new", [Permission("create", "secrets")])
+            secret.read(self.definition.cluster)
+            lines.append(f"  will copy the pull Secret {secret} into it")
+        if self._unused_hooks:
+            lines.append(
+                f"  will leave out the hooks that `helm install` does not run: {', '.join(self._unused_hooks)}"
+            )
         return lines
 
     def build(self, context: Context) -> Stack:

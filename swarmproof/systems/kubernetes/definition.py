@@ -9,6 +9,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.running.plan.literal_braces import choices
 from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
+from swarmproof.systems.kubernetes.copying.pull_secrets import PullSecret
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Cluster, Object
 
@@ -20,6 +21,8 @@ UNMANAGED: Final = ("Pod", "ReplicaSet", "ReplicationController")
 #: Generated names have no vowels.
 _SUFFIXES: Final = {DEPLOYMENT: r"(-[b-df-hj-np-tv-xz2-9]{5,10}){0,2}", STATEFUL_SET: r"(-\d+)?"}
 _SHOWN: Final = 3
+#: Each replica gets a folder and a log.
+_MAX_REPLICAS: Final = 1000
 _UNEVEN: Final = {"sessionAffinity": "ClientIP", "externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"}
 
 
@@ -30,6 +33,12 @@ class WorkloadSpec(NamedTuple):
     kind: str
     replicas: int
     member_names: Sequence[str]
+    #: Replicas are named by this text and a number, which counts from `first_number`.
+    prefix: str = ""
+    first_number: int = 1
+
+    def member_name(self, index: int) -> str:
+        return f"{self.prefix}{self.first_number + index}"
 
     @property
     def resource(self) -> str:
@@ -63,6 +72,7 @@ class Definition:
         #: With manifests: the objects that the plan leaves out, and what else decides how far the copy is exposed.
         self.excluded: Sequence[Object] = ()
         self.choices = Choices()
+        self.pull_secrets: Sequence[PullSecret] = ()
         self.why_no_node_ports = ""
         #: Hosts that lead to the existing namespace according to the plan, and those of the manifests' real stack.
         self.public_hosts: Sequence[str] = ()
@@ -78,6 +88,11 @@ class Definition:
     @property
     def is_fresh(self) -> bool:
         return self.namespace is None
+
+    @property
+    def image_pull_secrets(self) -> list[Object]:
+        """The `imagePullSecrets` for any pod in the fresh namespace."""
+        return [{"name": secret.name} for secret in self.pull_secrets]
 
     @property
     def used_ingresses(self) -> dict[str, Object]:
@@ -109,7 +124,7 @@ class Definition:
             return []
         kinds = (*RESOURCES, *UNMANAGED)
         bodies = [one for one in self.objects if one["kind"] in kinds and one["spec"].get("replicas") != 0]
-        specs = [_spec_of(one, ()) for one in bodies if one["kind"] in RESOURCES]
+        specs = [_spec_of(one, (), 1) for one in bodies if one["kind"] in RESOURCES]
         templates = [(title(one), one["spec"].get("template", one)) for one in bodies]
         for pod in (one for one in pods if selector.items() <= _labels_of(one).items()):
             owners = (f"{one.kind}/{one.name}" for one in specs if one.owns(pod))
@@ -182,11 +197,23 @@ class Definition:
                     f"workloads: there is no {name!r} with replicas in {self.where}; {choices(name, names)}"
                 )
         bodies = [one for one in bodies if one["metadata"]["name"] in (chosen or names)]
-        workloads = {one["metadata"]["name"]: _spec_of(one, names) for one in bodies}
+        workloads = {one["metadata"]["name"]: _spec_of(one, names, self._replicas(one)) for one in bodies}
         if len(workloads) < len(bodies):
             twice = next(name for name in workloads if names.count(name) > 1)
             raise ValueError(f"a Deployment and a StatefulSet in {self.where} are both called {twice}")
         return workloads
+
+    def _replicas(self, body: Object) -> int:
+        """A copy starts within the limits of its autoscaler, which would otherwise enforce them under load."""
+        replicas: int = body["spec"].get("replicas") or 1
+        for autoscaler in self.of_kind("HorizontalPodAutoscaler").values():
+            spec = autoscaler["spec"]
+            if f"{spec['scaleTargetRef']['kind']}/{spec['scaleTargetRef']['name']}" == title(body):
+                least, most = spec.get("minReplicas") or 1, spec.get("maxReplicas")
+                if not (type(least) is type(most) is int and 1 <= least <= min(most, _MAX_REPLICAS)):
+                    raise ValueError(f"{title(autoscaler)} has no valid minReplicas and maxReplicas")
+                replicas = min(max(replicas, least), most)
+        return replicas
 
 
 def hosts_of(ingress: Object) -> list[str]:
@@ -222,17 +249,15 @@ def tcp_ports(service: Object) -> dict[int, Object]:
     return {one["port"]: one for one in ports if one.get("protocol", "TCP") == "TCP"}
 
 
-def _spec_of(body: Object, others: Sequence[str]) -> WorkloadSpec:
-    name, spec = body["metadata"]["name"], body["spec"]
-    replicas = spec.get("replicas") or 1
-    if body["kind"] == STATEFUL_SET:
-        first = (spec.get("ordinals") or {}).get("start", 0)
-        members = [f"{name}-{first + number}" for number in range(replicas)]
+def _spec_of(body: Object, others: Sequence[str], replicas: int) -> WorkloadSpec:
+    name, kind = body["metadata"]["name"], body["kind"]
+    if kind == STATEFUL_SET:
+        spec = WorkloadSpec(name, kind, replicas, (), f"{name}-", (body["spec"].get("ordinals") or {}).get("start", 0))
     else:
         is_ambiguous = name[-1].isdigit() or any(other.removeprefix(name).isdecimal() for other in others)
-        members = [f"{name}{'.' if is_ambiguous else ''}{number + 1}" for number in range(replicas)]
-        members = members if replicas > 1 else [name]
-    return WorkloadSpec(name, body["kind"], replicas, members)
+        spec = WorkloadSpec(name, kind, replicas, (), f"{name}." if is_ambiguous else name)
+    is_numbered = kind == STATEFUL_SET or replicas > 1
+    return spec._replace(member_names=[spec.member_name(index) for index in range(replicas)] if is_numbered else [name])
 
 
 def _labels_of(pod: Object) -> Mapping[str, str]:

@@ -38,7 +38,7 @@ class Jobs:
             if has_failed or timeout:
                 what = "failed" if has_failed else f"did not complete {timeout}"
                 lines = [f"the Job {name} {what}" + "".join(f": {pod.why_not_ready()}" for pod in pods[-1:])]
-                lines += self._events.warnings_about("")
+                lines += self._events.warnings_about("", pods[-1:])
                 lines += [describe_log(self._log_path, self._logs.last_output(pod)) for pod in pods[-1:]]
                 raise TargetNotStarted("\n    ".join(lines))
         return not self._unfinished

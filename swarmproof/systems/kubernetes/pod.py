@@ -10,10 +10,14 @@ from swarmproof.targets.kubernetes_api import Object
 
 #: Reasons for waiting that no retry cures.
 _HOPELESS: Final = frozenset({"InvalidImageName", "ErrImageNeverPull"})
+_PULL_FAILED: Final = ("ErrImagePull", "ImagePullBackOff")
 #: A registry may fail briefly, and a missing ConfigMap may be about to be created.
-_DOUBTFUL: Final = frozenset({"ErrImagePull", "ImagePullBackOff", "CreateContainerConfigError"})
+_DOUBTFUL: Final = frozenset({*_PULL_FAILED, "CreateContainerConfigError"})
 _DOUBT_S: Final = 15.0
-_MAX_MESSAGE_CHARS: Final = 300
+#: The error of a pull repeats the image's name several times before it gives the cause.
+_MAX_MESSAGE_CHARS: Final = 2000
+#: The reason of the events in which the kubelet repeats why a container is waiting.
+FAILED_EVENT: Final = "Failed"
 
 
 class Exit(NamedTuple):
@@ -53,6 +57,8 @@ class Pod:
         self.last_uptime_s = 0.0
         self._ended_runs = set(self._terminations())
         self._doubtful_since: float | None = None
+        #: By container. During the back-off that follows, an older kubelet no longer gives the cause.
+        self._pull_errors: dict[str, Object] = {}
 
     @property
     def ip(self) -> str:
@@ -89,6 +95,10 @@ class Pod:
         return self.is_live and self.has_started and self.condition("Ready").get("status") == "True"
 
     @property
+    def cannot_pull(self) -> bool:
+        return any(is_failed_pull(status["state"].get("waiting", {})) for status in self.statuses)
+
+    @property
     def grace_s(self) -> float:
         return float(self.body["spec"].get("terminationGracePeriodSeconds", 30))
 
@@ -96,6 +106,9 @@ class Pod:
         """Return the exits that are new. An init container that has succeeded is none."""
         now_ns, was_ready, running = time.monotonic_ns(), self.is_ready, self._running()
         self.body = body
+        for status in self.statuses:
+            if (waiting := status["state"].get("waiting", {})).get("reason") == "ErrImagePull":
+                self._pull_errors[status["name"]] = waiting
         ended = {run: one for run, one in self._terminations().items() if run not in self._ended_runs}
         self._ended_runs = set(self._terminations())
         steps = {one["name"] for one in body["spec"].get("initContainers", ()) if one.get("restartPolicy") != "Always"}
@@ -133,6 +146,10 @@ class Pod:
     def why_not_ready(self) -> str:
         if (scheduled := self.condition("PodScheduled")).get("status") == "False":
             return f"pod {self.name} cannot be scheduled ({_explain(scheduled)})"
+        for status in self.statuses:
+            if is_failed_pull(waiting := status["state"].get("waiting", {})):
+                cause = describe_failed_pull(self._pull_errors.get(status["name"], waiting))
+                return f"container {status['name']} of pod {self.name} {cause}"
         for one in self.statuses:
             name, state = one["name"], one["state"]
             if name in self.exits and (one["restartCount"] or "terminated" in state) and "running" not in state:
@@ -166,6 +183,16 @@ class Pod:
             for state in (one.get("lastState", {}), one["state"])
             if (ended := state.get("terminated"))
         }
+
+
+def is_failed_pull(waiting: Object) -> bool:
+    """`waiting`: that state of a container."""
+    return waiting.get("reason") in _PULL_FAILED
+
+
+def describe_failed_pull(waiting: Object) -> str:
+    advice = "a private registry needs a pull Secret, which `pull_secrets` copies into a fresh namespace"
+    return f"cannot pull its image ({_explain(waiting)}); {advice}"
 
 
 def _explain(state: Object) -> str:

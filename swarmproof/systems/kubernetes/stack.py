@@ -20,7 +20,7 @@ from swarmproof.records.run.service_kinds import FAILED_HARNESS, UNHEALTHY_AT_EN
 from swarmproof.systems.kubernetes import cleanup, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
 from swarmproof.systems.kubernetes.copying import exposure, isolation
-from swarmproof.systems.kubernetes.copying.manifests import title
+from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
 from swarmproof.systems.kubernetes.deploys.changes import Changes
@@ -159,9 +159,13 @@ class Stack(Target):
                 self._registration.end(is_clean=False)  # it goes with the namespace
             self.changes.undo(self._around.say)
             if self._exists:
+                has_claims = any("accessModes" in part for part in tables_in(list(self.definition.objects)))
+                volumes = cleanup.describe_retained_volumes(self.cluster, self.namespace) if has_claims else ""
                 cleanup.remove_namespace(self.cluster, self.namespace.name, self.run)
                 self._exists = False
                 self.guard.run_when_killed(self._cleanup, _IMPORT_ROOT, wanted=False)
+                if volumes:
+                    self._around.say(volumes)
 
     def not_restored(self) -> str:
         return self.changes.problem
@@ -179,13 +183,19 @@ class Stack(Target):
         self._around.say(f"created the namespace {self.namespace.name}")
 
     def _create_objects(self, names: Names) -> None:
-        for body in isolation.to_create(self.definition):
+        definition = self.definition
+        logins = [secret.read(self.cluster) for secret in definition.pull_secrets]
+        for login in logins:
+            login["metadata"]["labels"] = {labels.RUN: self.run}
+        copies = [
+            isolation.isolated(body, definition, names, self.namespace.name, self.run)
+            for body in isolation.to_create(definition)
+        ]
+        for body in (*logins, *copies):
             self._check_cancelled()
             resource = f"{body['apiVersion']}/{isolation.KINDS[body['kind']].rpartition('/')[2]}"
             try:
-                self.namespace.create(
-                    resource, isolation.isolated(body, self.definition, names, self.namespace.name, self.run)
-                )
+                self.namespace.create(resource, body)
             except ApiError as error:
                 # The explanation for a Secret may quote a value that is too short to be recognized.
                 why = f"status {error.status}; try it with kubectl" if body["kind"] == "Secret" else error.detail

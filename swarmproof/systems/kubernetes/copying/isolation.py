@@ -15,7 +15,8 @@ from swarmproof.systems.kubernetes.copying import exposure, network_policies
 from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
-from swarmproof.systems.kubernetes.definition import Definition, shared_rules
+from swarmproof.systems.kubernetes.copying.requirements import pod_specs, pull_secrets_of
+from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, shared_rules
 from swarmproof.targets.kubernetes_api import Object, labels
 
 #: The kinds that act only within their namespace, with their resources, in the order in which they are created.
@@ -117,10 +118,6 @@ def _listed(problems: Sequence[str], at_most: int = 5) -> str:
     return some_clauses(problems, at_most)
 
 
-def _pod_specs(body: Object) -> Iterator[Object]:
-    return (part for part in tables_in(body.get("spec")) if isinstance(part.get("containers"), list))
-
-
 def _problems(body: Object) -> Iterator[str]:
     kind = body["kind"]
     if kind == "Namespace":
@@ -129,7 +126,7 @@ def _problems(body: Object) -> Iterator[str]:
         yield "would run on every node"
     elif kind not in KINDS or body["apiVersion"].rpartition("/")[0] != "/".join(KINDS[kind].split("/")[:-2]):
         yield "is not known to act only within its namespace"
-    for pod in _pod_specs(body):
+    for pod in pod_specs(body):
         yield from (f"has {key}" for key in ("hostNetwork", "hostPID", "hostIPC") if pod.get(key))
         yield from ("has a privileged container" for part in tables_in(pod) if part.get("privileged") is True)
         for volume in pod.get("volumes") or ():
@@ -171,11 +168,17 @@ def _rewrite(body: Object, definition: Definition, names: Names, namespace: str)
         _rewrite_policy(body.get("spec") or {}, definition, names, namespace)
     if kind == "RoleBinding":
         _rewrite_subjects(body.get("subjects") or (), definition, names, namespace)
-    yield from _rewrite_pods(body)
+    if kind in RESOURCES and body["spec"].get("replicas") != 0:
+        body["spec"]["replicas"] = definition.workloads[name].replicas
+    yield from _rewrite_pods(body, definition)
 
 
-def _rewrite_pods(body: Object) -> Iterator[str]:
-    for pod in _pod_specs(body):
+def _rewrite_pods(body: Object, definition: Definition) -> Iterator[str]:
+    for pod in pod_specs(body):
+        # Every pod gets them, because an agent's image is pulled with the Secrets of the pod that it joins.
+        given = pull_secrets_of(pod, definition)
+        if added := [secret for secret in definition.image_pull_secrets if secret not in given]:
+            pod["imagePullSecrets"] = given + added
         if [port.pop("hostPort") for port in tables_in(pod) if "containerPort" in port and port.get("hostPort")]:
             yield "hostPort is left out"
         if [pod.pop(key) for key in ("priorityClassName", "priority") if key in pod]:

@@ -12,7 +12,7 @@ from typing import Final
 from swarmproof.core.redaction import redact
 from swarmproof.systems.kubernetes.deploys.templates import ORIGINAL, annotations_of
 from swarmproof.systems.kubernetes.monitoring.events import describe
-from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.pod import FAILED_EVENT, Pod
 from swarmproof.systems.kubernetes.workload import Workload
 from swarmproof.targets.kubernetes_api import Object, Permission, labels
 from swarmproof.targets.runtime.errors import TargetError
@@ -81,6 +81,8 @@ def await_job(workload: Workload, job: Object, log_path: Path, why_stopped: Call
         if not failure:
             return ""
         about = [one for one in namespace.list("events") if one["involvedObject"].get("name", "").startswith(name)]
+        if pod and pod.cannot_pull and pod.is_stuck():
+            about = [event for event in about if event.get("reason") != FAILED_EVENT]
         events = [describe(one) for one in about if one.get("type") == "Warning"][-_EVENTS_SHOWN:]
         return "\n    ".join([failure, *events, describe_log(log_path, last_lines(log_path, 0, TAIL_LINES))])
     finally:

@@ -10,11 +10,12 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.logs import quote_output
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import KUBERNETES_WARNING
-from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.pod import FAILED_EVENT, Pod
 from swarmproof.targets.kubernetes_api import Object
 
 _MAX_WARNINGS: Final = 500
-_MAX_CHARS: Final = 300
+#: The cause of a failed pull or mount comes at the end of a long message.
+_MAX_CHARS: Final = 1024
 _SHOWN: Final = 5
 
 
@@ -67,7 +68,10 @@ class Events:
             if one.subject in (subject, "") and (one.to_ns or 0) >= from_ns.get(self._pods.get(key, ""), math.inf)
         ]
         found.sort(key=lambda pair: pair[1].to_ns or 0)
-        return list({reason: warning.text for reason, warning in found}.values())[-_SHOWN:]
+        texts = {reason: warning.text for reason, warning in found}
+        if any(pod.cannot_pull for pod in pods):
+            texts.pop(FAILED_EVENT, None)
+        return list(texts.values())[-_SHOWN:]
 
     def observations(self, from_ns: int, to_ns: int) -> list[Observation]:
         return [
