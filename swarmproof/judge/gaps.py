@@ -15,11 +15,13 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
 from swarmproof.judge.kinds import INJECTED_STATUS, SHARED_KEYS
 from swarmproof.judge.observations.rules import LOST_WORKER
+from swarmproof.judge.questions import MISSED
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.judge.weighing import A_VIOLATION, ANY_RESULT, Doubt, stating
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run.observations import DAMAGED_RECORDS
+from swarmproof.records.run.service_kinds import FAILED_RELAY
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
 from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
@@ -40,6 +42,8 @@ _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
 }
+#: The checks of a run whose violations no failed or slow request explains.
+_BESIDE_RELAY: Final = ("services", "final state")
 _REPLIES: Final = ("violations", "latency")
 
 _BUT: Final = "{reason} - but {doubt}"
@@ -62,7 +66,15 @@ def in_records(check: Check, case: Case) -> Doubted:
         if check.verdict == INVALID:
             return replace(check, reason=_PARTIAL.format(reason=check.reason)), []
         return check, [_DAMAGE]
-    return check, [_DAMAGE] if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)) else []
+    if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)):
+        return check, [_DAMAGE]
+    return check, [] if check.kind in _BESIDE_RELAY else _failed_relays(case)
+
+
+def _failed_relays(case: Case) -> list[Doubt]:
+    """The clients cannot tell a relay's resets and delays from those of the application."""
+    failures = (observed for observed in case.observations if observed.kind == FAILED_RELAY)
+    return [Doubt(FAILED_RELAY, failure.text, (INVALID, MISSED), _BUT) for failure in failures]
 
 
 def in_history(check: Check, damage: Collection[str]) -> Doubted:

@@ -38,6 +38,7 @@ class _InCluster(Protocol):
     namespace: Namespace
     #: If false, its references are the names of its Services in the cluster.
     needs_local_addresses: bool
+    has_remote_workers: bool
 
 
 class PodWorkers:
@@ -100,6 +101,8 @@ class PodWorkers:
         beside = [stack for stack in stacks if stack.cluster.context == context]
         if not (table.namespace or beside):
             raise TargetError("[load.kubernetes] needs a `namespace`, because its context is not that of the target")
+        for stack in stacks:
+            stack.has_remote_workers = True
         for stack in beside:
             stack.needs_local_addresses = bool(stack.address)  # an Ingress has no name in the cluster
         if beside and not table.kubeconfig:

@@ -103,7 +103,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
         | _words_and_advice(target, plan)
         | _published(target)
         | (TargetInfo(split_folders=split) if (split := target.split_folders()) else TargetInfo())
-        | (TargetInfo() if (entrances := target.load_entrances()) is None else TargetInfo(entrances=entrances))
+        | _entrances(target)
         | _shared(target)
         | (TargetInfo() if (why := uneven.get(target.name)) is None else TargetInfo(uneven_load=why))
         for target in targets
@@ -111,8 +111,16 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
 
 
 def targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -> list[TargetInfo]:
-    """Return the descriptions from the start, with the addresses that have since led to other pods too."""
-    return [one | _shared(target) for one, target in zip(described, targets, strict=True)]
+    """Return the descriptions from the start, with the addresses that have since led to each, or to other pods too."""
+    return [
+        info | _entrances(target, info.entrances or ()) | _shared(target)
+        for info, target in zip(described, targets, strict=True)
+    ]
+
+
+def _entrances(target: Target, earlier: Sequence[str] = ()) -> TargetInfo:
+    current = target.load_entrances()
+    return TargetInfo() if current is None else TargetInfo(entrances=list(dict.fromkeys([*earlier, *current])))
 
 
 def _shared(target: Target) -> TargetInfo:

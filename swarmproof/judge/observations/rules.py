@@ -239,6 +239,12 @@ RULES: Final[dict[str, Rule]] = {
         UNKNOWN,
         next_step="check this machine's memory, disk and open files, and run again",
     ),
+    services.FAILED_RELAY: Rule(
+        TEST,
+        "The relay that carries the load into a Kubernetes cluster broke, stalled or was overloaded",
+        UNKNOWN,
+        next_step="run again with less load or a steadier connection, or use workers in the cluster",
+    ),
     # The locustfile.
     load.FAILED_ASSERT: Rule(
         REPLIES,

@@ -10,6 +10,8 @@ UNHEALTHY: Final = "unhealthy service"
 UNHEALTHY_AT_END: Final = "service unhealthy at the end"
 #: The proxy, the namespaces, a simulated disk, or what finds a cluster's leader.
 FAILED_HARNESS: Final = "failed harness part"
+#: What carries the load into a cluster. Its subject is the target.
+FAILED_RELAY: Final = "failed relay"
 #: Somebody else changed the pod template of a workload.
 CHANGED_WORKLOAD: Final = "changed workload"
 #: Somebody else deleted or evicted a pod, or scaled its workload to 0.

@@ -1,10 +1,10 @@
-"""Finds the address at which a Service answers from this machine. A port-forward would stick to one pod."""
+"""Finds the address at which a Service answers from this machine."""
 
 import socket
+import threading
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from enum import Enum
-from functools import lru_cache
 from typing import Final, NamedTuple
 
 from swarmproof.systems.kubernetes.definition import tcp_ports
@@ -12,6 +12,9 @@ from swarmproof.targets.kubernetes_api import Object
 
 _CONNECT_WITHIN_S: Final = 1.5
 _MAX_NODES: Final = 3
+#: Well below the lifetime of a load balancer's DNS records, which is usually 60 s.
+_RESOLVE_EVERY_S: Final = 5.0
+_MAX_ADDRESSES: Final = 1000
 
 
 class Answer(Enum):
@@ -49,13 +52,37 @@ def ways_to(service: Object, port: int, nodes: Collection[str]) -> Iterator[Way]
         yield Way("ClusterIP", spec["clusterIP"], port)
 
 
-@lru_cache(maxsize=256)
 def resolved(host: str) -> frozenset[str]:
     """Its numeric addresses; none if it is unknown."""
     try:
         return frozenset(str(one[4][0]) for one in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
     except (OSError, UnicodeError):
         return frozenset()
+
+
+class Balancers:
+    """Every address that a host has had during the run. A cloud's load balancer changes them as it scales."""
+
+    def __init__(self) -> None:
+        self._addresses: dict[str, frozenset[str]] = {}
+
+    def addresses_of(self, host: str) -> frozenset[str]:
+        if host not in self._addresses:
+            self._addresses[host] = resolved(host)
+        return self._addresses[host]
+
+    def refresh(self) -> None:
+        for host, known in self._addresses.copy().items():
+            if host not in known and len(known) < _MAX_ADDRESSES:
+                current = resolved(host)
+                self._addresses[host] |= current
+
+    def follow(self, closed: threading.Event) -> None:
+        def keep_refreshing() -> None:
+            while not closed.wait(_RESOLVE_EVERY_S):
+                self.refresh()
+
+        threading.Thread(target=keep_refreshing, name="balancers", daemon=True).start()
 
 
 def try_all(ways: Collection[Way]) -> dict[Way, Answer]:

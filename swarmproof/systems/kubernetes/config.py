@@ -64,7 +64,11 @@ class KubernetesTable(TargetTableBase):
     ready_within: Duration = Field(120.0, gt=0)
     """How long the workloads may take to become ready, at the start and after a fault."""
     fault_image: str = Field(DEFAULT_IMAGE, pattern=r"^\S+$")
-    """An image with `python3` 3.11 or later. `kill`, `pause` and network faults run it in the pods."""
+    """An image with `python3` 3.11 or later. `kill`, `pause`, network faults and the relay run it."""
+    relay: bool | None = None
+    """Whether Services are reached through a relay pod. Default: those that do not answer from this machine."""
+    relay_labels: dict[str, str] = Field({})
+    """Labels for the relay's pod, such as those that a NetworkPolicy admits."""
 
     _definition: Definition | None = PrivateAttr(None)
     _names: Names | None = PrivateAttr(None)
@@ -100,6 +104,7 @@ class KubernetesTable(TargetTableBase):
             definition.public_hosts = [host.lower() for host in self.public_hosts]
             definition.real_hosts = self._names.real_hosts if self._names else ()
             definition.fault_image = self.fault_image
+            definition.relay, definition.relay_labels = self.relay, self.relay_labels
             definition.excluded = self._excluded
             definition.pull_secrets = parse_pull_secrets(self.pull_secrets, objects)
             definition.choices = Choices(self.expose, self.safe_to_copy, self.safe_to_omit)

@@ -82,6 +82,9 @@ class Definition:
         #: The plan's faults on these workloads, and the image of the agents that some of them need.
         self.planned_faults: Sequence[FaultUse] = ()
         self.fault_image = ""
+        #: Whether the load goes through a relay pod; None if only when it must.
+        self.relay: bool | None = None
+        self.relay_labels: Mapping[str, str] = {}
         #: A large namespace asks for each Service once for each workload.
         self._endpoints: dict[tuple[str, int], list[str]] = {}
 

@@ -2,16 +2,18 @@
 
 import time
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.traffic import address_of
 from swarmproof.running.plan.outside import addresses_in
-from swarmproof.systems.kubernetes.addresses import Answer, Way, balancer_hosts, resolved, try_all, ways_to
+from swarmproof.systems.kubernetes.addresses import Answer, Balancers, Way, balancer_hosts, resolved, try_all, ways_to
 from swarmproof.systems.kubernetes.copying import exposure
 from swarmproof.systems.kubernetes.copying.isolation import host_in
 from swarmproof.systems.kubernetes.definition import Definition, backends_of, has_tls, hosts_of, tcp_ports
 from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.relay.forwarding import RELAY, Relay
 from swarmproof.systems.kubernetes.workload import Workload
 from swarmproof.targets.kubernetes_api import Namespace, Object, labels
 from swarmproof.targets.runtime.errors import TargetNotReady
@@ -30,8 +32,16 @@ def _selector_of(service: Object | None) -> Mapping[str, str]:
 
 
 class Entrances:
-    def __init__(self, definition: Definition, namespace: Namespace, workloads: Mapping[str, Workload]) -> None:
+    def __init__(
+        self,
+        definition: Definition,
+        namespace: Namespace,
+        workloads: Mapping[str, Workload],
+        relay: Relay | None = None,
+    ) -> None:
         self._definition, self._namespace, self._workloads = definition, namespace, workloads
+        self._relay = relay
+        self.balancers = Balancers()
         #: For each port of a Service that the plan uses, and for its Ingress.
         self.ways: dict[tuple[str, int], Way] = {}
         self.ingress_way: Way | None = None
@@ -95,21 +105,28 @@ class Entrances:
         self._switched |= {name for name in before if _selector_of(before[name]) != _selector_of(now.get(name))}
 
     def find(self, deadline: float, check_cancelled: Callable[[], None]) -> Iterator[str]:
-        """Wait until each address that the plan uses answers, and yield a line about it. Errors: TargetError."""
+        """Wait until each address that the plan uses answers, and yield lines about it. Errors: TargetError."""
         patience = time.monotonic() + REACHABLE_WITHIN_S
+        deadline = max(deadline, patience)
 
-        def wait_for(what: str, port: int) -> Way:
-            while (way := self._find(what, port, patience, max(deadline, patience))) is None:
+        def wait_for(attempt: Callable[[], Way | None]) -> Way:
+            while (way := attempt()) is None:
                 check_cancelled()
                 time.sleep(_AGAIN_S)
                 self.read()
             return way
 
         for name, port in sorted(self._definition.used_ports):
-            way = self.ways[name, port] = wait_for(name, port)
-            yield f"{{{name}:{port}}} is {way.address}, the {way.kind} of the Service {name}"
+            way = self.ways[name, port] = wait_for(partial(self._find_service, name, port, patience, deadline))
+            self._known_ways.setdefault((name, port), {})[way] = None
+            what = "a relay through the API server to" if way.kind == RELAY else f"the {way.kind} of"
+            yield f"{{{name}:{port}}} is {way.address}, {what} the Service {name}"
+        if self._relay and not self._relay.is_used:
+            self._relay.close()
         if self.url:
-            self.ingress_way = wait_for("", 443 if self.url.startswith("https") else 80)
+            self.ingress_way = wait_for(
+                partial(self._find_ingress, deadline if self._definition.is_fresh else patience)
+            )
             yield f"{self.url} is {self.ingress_way.address}, the address of the Ingress {self._definition.ingress}"
 
     def of(self, workload: str) -> list[str]:
@@ -146,7 +163,7 @@ class Entrances:
                 why = next((one for name in backends for one in reasons.get(name, ()) if one), "")
                 is_alone = not why and all(definition.behind(name) == [workload] for name in backends)
                 routes += [(Way("Ingress", host, port), None if is_alone else why) for port in (80, 443)]
-        return ((address_of(ip, way.port), why) for way, why in routes for ip in resolved(way.host))
+        return ((address_of(ip, way.port), why) for way, why in routes for ip in self.balancers.addresses_of(way.host))
 
     def _why_shared(self, workload: str, service: str, port: int) -> str:
         if service in self._switched:
@@ -175,12 +192,13 @@ class Entrances:
         """An Ingress controller serves many namespaces, so its address alone proves nothing."""
         if name in self._definition.public_hosts or name in self.host_table():
             return True
-        ips, workloads = resolved(name), self._workloads
+        ips, workloads, known = resolved(name), self._workloads, self.balancers.addresses_of
+        self.balancers.refresh()
         ways = [way for one in self._services or () for behind in workloads for way in self._ways_through(one, behind)]
-        if any(port in (way.port, None) and ips & resolved(way.host) for way in ways):
+        if any(port in (way.port, None) and ips & known(way.host) for way in ways):
             return True
         return any(
-            (name in hosts_of(one) or not hosts_of(one)) and any(ips & resolved(host) for host in balancer_hosts(one))
+            (name in hosts_of(one) or not hosts_of(one)) and any(ips & known(host) for host in balancer_hosts(one))
             for one in self._ingresses.values()
         )
 
@@ -193,28 +211,64 @@ class Entrances:
         pods = [pod for name in self._definition.behind(service) for pod in self._workloads[name].pods]
         return {node for pod in pods if (node := pod.body["status"].get("hostIP"))}
 
-    def _find(self, service: str, port: int, patience: float, deadline: float) -> Way | None:
-        """Without `service`, for the Ingress. None: ask again. Errors: TargetError."""
-        what = f"port {port} of the Service {service}" if service else f"the Ingress {self._definition.ingress}"
-        body = (self._services or {}).get(service) if service else self._ingresses.get(self._definition.ingress)
-        if body is None:
-            raise TargetNotReady(f"{what} no longer exists")
-        is_balanced = not service or body["spec"].get("type") == "LoadBalancer"
-        ways = [Way("address", host, port) for host in balancer_hosts(body)]
-        ways = list(ways_to(body, port, self._nodes_behind(service))) if service else ways
-        answers = try_all(ways)
-        now, is_fresh = time.monotonic(), self._definition.is_fresh
+    def _find_service(self, name: str, port: int, patience: float, deadline: float) -> Way | None:
+        """None: ask again. Errors: TargetError."""
+        definition, relay, now = self._definition, self._relay, time.monotonic()
+        if (body := (self._services or {}).get(name)) is None:
+            raise TargetNotReady(f"the Service {name} no longer exists")
+        ways = [] if definition.relay else list(ways_to(body, port, self._nodes_behind(name)))
+        answers, relayed = try_all(ways), None
+        is_balanced = bool(ways) and body["spec"].get("type") == "LoadBalancer"
+        awaits_balancer = is_balanced and definition.is_fresh and now < deadline
+        if relay and not (_accepting(answers) or awaits_balancer):
+            relayed = relay.probe(body, port)
+            if relayed is Answer.ACCEPTS:
+                answers = try_all(ways) if definition.is_fresh else answers  # it may not have worked yet before
+                if not _accepting(answers):
+                    return relay.listen(body, port)
         # A new Service may answer at one address before another. The outermost should get the load.
-        if accepting := [way for way, answer in answers.items() if answer is Answer.ACCEPTS]:
-            return accepting[0] if accepting[0].kind == ways[0].kind or now > patience or not is_fresh else None
-        is_refused = Answer.REFUSES in answers.values()
-        if (ways or is_balanced) and now < (deadline if is_fresh and (is_balanced or is_refused) else patience):
+        if way := _accepting(answers):
+            return way if way.kind == ways[0].kind or now > patience or not definition.is_fresh else None
+        is_refused = Answer.REFUSES in ([relayed] if relayed else answers.values())
+        if awaits_balancer or now < (deadline if definition.is_fresh and is_refused else patience):
             return None
-        tried = "; ".join(f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
-        advice = "expose it as a NodePort or LoadBalancer" if service else "use a Service"
-        if service and is_fresh and (changed := exposure.service_type(service, self._definition)).reason:
-            advice = f"{exposure.describe(changed)}; set that"
-        advice = f"check that its pods listen on its targetPort, {advice}" if is_refused and service else advice
+        raise TargetNotReady(self._why_unreachable(name, port, answers, relayed))
+
+    def _why_unreachable(self, name: str, port: int, answers: Mapping[Way, Answer], relayed: Answer | None) -> str:
+        what, definition = f"port {port} of the Service {name}", self._definition
+        if relayed:
+            advice = "check that its pods listen on its targetPort"
+            if not definition.is_fresh:
+                advice += "; if a NetworkPolicy admits only some pods, set `relay_labels` in the [[target]]"
+            return f"{what} {relayed.value}, even from a relay pod in its namespace; {advice}"
+        text = f"{what} cannot be reached from this machine" + ("" if definition.relay else f" ({_listed(answers)})")
+        if self._relay:
+            text += f", and a relay pod cannot be used: {self._relay.obstacle}"
+        advice = "expose it as a NodePort or LoadBalancer"
+        if definition.is_fresh and (changed := exposure.service_type(name, definition)).reason:
+            advice = f"change its type ({exposure.describe(changed)})"
+        if Answer.REFUSES in answers.values():
+            advice = f"check that its pods listen on its targetPort, {advice}"
+        return f"{text}. Without a relay, {advice}, or {_FLEET}"
+
+    def _find_ingress(self, deadline: float) -> Way | None:
+        """None: ask again. Errors: TargetError."""
+        name, port = self._definition.ingress, 443 if self.url.startswith("https") else 80
+        if (body := self._ingresses.get(name)) is None:
+            raise TargetNotReady(f"the Ingress {name} no longer exists")
+        answers = try_all([Way("address", host, port) for host in balancer_hosts(body)])
+        if (way := _accepting(answers)) or time.monotonic() < deadline:
+            return way
         raise TargetNotReady(
-            f"{what} cannot be reached from this machine ({tried or 'it has no address'}); {advice}, or {_FLEET}"
+            f"the Ingress {name} cannot be reached from this machine ({_listed(answers)}); remove `ingress`, and use a "
+            'Service and its port, such as host = "http://{web:80}"'
         )
+
+
+def _accepting(answers: Mapping[Way, Answer]) -> Way | None:
+    return next((way for way, answer in answers.items() if answer is Answer.ACCEPTS), None)
+
+
+def _listed(answers: Mapping[Way, Answer]) -> str:
+    tried = (f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
+    return "; ".join(tried) or "it has no address"

@@ -9,6 +9,7 @@ from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.faults import FAULTS
+from swarmproof.systems.kubernetes.relay import manifest as relay
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Permission, labels, registration
 from swarmproof.targets.runtime.errors import TargetError
@@ -37,6 +38,7 @@ def check_plan(definition: Definition, namespace: str, faults: Sequence[FaultUse
         lines = [f"create the namespace with {made}, and delete it at the end"]
     lines += dict.fromkeys(line for fault in faults for line in _describe(fault))
     lines += needs.describe(definition, faults)
+    lines += _check_relay(definition, namespace)
     return [f"Kubernetes context {cluster.context} ({cluster.server}), {where}:", *(f"  will {one}" for one in lines)]
 
 
@@ -63,6 +65,21 @@ def require(definition: Definition, namespace: str, needed: Sequence[Permission]
 def lacking(context: str, missing: Sequence[Permission], where: str) -> TargetError:
     wanted = ", ".join(map(str, missing))
     return TargetError(f"the context {context} may not {wanted} {where}; {_ROLES}")
+
+
+def _check_relay(definition: Definition, namespace: str) -> list[str]:
+    """Only the start shows whether it is needed, so its permissions are required only with `relay = true`."""
+    if definition.relay is False or not definition.used_ports:
+        return []
+    for name, service in definition.services.items():
+        if (selector := service["spec"].get("selector")) and selector.items() <= definition.relay_labels.items():
+            raise TargetError(f"relay_labels: the Service {name} would send requests to the relay; use other labels")
+    if definition.relay:
+        require(definition, namespace, relay.PERMISSIONS)
+        return ["run a relay pod for the load"]
+    if missing := definition.cluster.namespace(namespace).missing_permissions(relay.PERMISSIONS):
+        return [f"run no relay pod, because the context may not {', '.join(map(str, missing))}"]
+    return ["run a relay pod if the load cannot reach a Service directly"]
 
 
 def _check_label(definition: Definition) -> None:

@@ -30,6 +30,7 @@ from swarmproof.systems.kubernetes.monitoring.events import Events, describe, is
 from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.monitoring.usage import Meter
 from swarmproof.systems.kubernetes.monitoring.watch import Watch
+from swarmproof.systems.kubernetes.relay.forwarding import Relay
 from swarmproof.systems.kubernetes.workload import POLL_S, Workload
 from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.kubernetes_api import ApiError, Object, labels
@@ -59,6 +60,7 @@ class Stack(Target):
         self.namespace = self.cluster.namespace(definition.namespace or f"swarmproof-{self.run}")
         #: Whether the Services must answer from this machine. Otherwise references get their names in the cluster.
         self.needs_local_addresses = True
+        self.has_remote_workers = False
         self.changes = Changes(self.cluster, self.namespace, self.run, self.guard, is_fresh=definition.is_fresh)
         self._names, self._around, self._ready_within_s = names, around, ready_within_s
         self._closed, self._cancelled = threading.Event(), threading.Event()
@@ -71,7 +73,8 @@ class Stack(Target):
         }
         self.agents = Agents(definition, self.namespace, self.run, self.workloads)
         self._registration: Registration | None = None
-        self.entrances = Entrances(definition, self.namespace, self.workloads)
+        self._relay = Relay(definition, self.namespace, self.run, around, self.workloads)
+        self.entrances = Entrances(definition, self.namespace, self.workloads, self._relay)
         self.address = self.entrances.url
         self._jobs = Jobs(definition.of_kind("Job"), self.namespace, self._logs, self._events, self._log_path)
         slots = [member.process for workload in self.workloads.values() for member in workload.members]
@@ -105,6 +108,7 @@ class Stack(Target):
         return [f"tcp://{way.address}" for way in self.entrances.ways.values()]
 
     def _route_ports(self, taken: Collection[int], *, has_outside_workers: bool) -> None:
+        self.has_remote_workers |= has_outside_workers
         if "KUBECONFIG" not in self.guard.environment:  # with several namespaces, the first
             file = self._log_path.with_name("kubeconfig")
             self.guard.environment |= kubeconfig.environment_for(self.cluster, self.namespace.name, file)
@@ -123,7 +127,7 @@ class Stack(Target):
             for kind in UNMANAGED
             for name in self.definition.of_kind(kind)
         ]
-        return [*stated, *pods, self._meter.limit(), *self._logs.omissions.values()]
+        return [*self._relay.limits(), *stated, *pods, self._meter.limit(), *self._logs.omissions.values()]
 
     def start(self) -> None:
         with self._lock:
@@ -147,12 +151,14 @@ class Stack(Target):
 
     def cancel_start(self) -> None:
         self._cancelled.set()
+        self._relay.cancel_start()
         self.agents.close()
 
     def stop(self) -> None:
         self.cancel_start()
         with self._lock:
             self._closed.set()
+            self._relay.close()
             for workload in self.workloads.values():
                 workload.close()
             if self._registration:
@@ -264,6 +270,9 @@ class Stack(Target):
 
     def _find_entrances(self, deadline: float) -> None:
         self.entrances.read()
+        self.entrances.balancers.follow(self._closed)
+        if self.has_remote_workers:
+            self._relay.obstacle = "remote workers cannot reach its port, which is on this machine's loopback"
         for line in self.entrances.find(deadline, self._check_cancelled) if self.needs_local_addresses else ():
             self._around.say(line)
         if table := self.entrances.host_table():
@@ -288,6 +297,8 @@ class Stack(Target):
             problems.append(str(error))
         found = [one for workload in workloads for one in workload.incidents.observations(load_start_ns, load_end_ns)]
         found += self._events.observations(load_start_ns, load_end_ns)
+        found += self._relay.observations(self.name, load_start_ns, load_end_ns)
+        self.entrances.balancers.refresh()
         if problems:
             text = f"the pods in {self.namespace.name} could not be watched all the time: {problems[0]}"
             return [*found, Observation(FAILED_HARNESS, self.name, text)]

@@ -9,7 +9,7 @@ FAULTS: Final = "swarmproof/faults"
 FAULTS_ALLOWED: Final = "allowed"
 #: On every object that a run creates for itself. The value identifies the run.
 RUN: Final = "swarmproof/run"
-#: What such an object is for: "namespace", "worker" or "migration".
+#: What such an object is for: "namespace", "worker", "relay" or "migration".
 ROLE: Final = "swarmproof/role"
 
 
