@@ -105,7 +105,8 @@ def begin(config: pytest.Config) -> None:
     variant = config.getoption("variant")
     if file and (variant or config.getoption("job")):
         path = Path(f"{file}.{variant}" if variant else file)
-        config.pluginmanager.register(Resume(path, Sources(config.rootpath)), PASSED_TESTS)
+        root = Path(os.environ.get("TESTED_CHECKOUT", config.rootpath))  # a job may run a copy of the tests
+        config.pluginmanager.register(Resume(path, Sources(root)), PASSED_TESTS)
 
 
 def select(config: pytest.Config, items: list[pytest.Item]) -> None:

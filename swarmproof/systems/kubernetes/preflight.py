@@ -14,7 +14,7 @@ from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Permission, labels, registration
 from swarmproof.targets.runtime.errors import TargetError
 
-_ROLES: Final = "deploy/kubernetes/ has a role with what swarmproof needs"
+_ROLES: Final = "`swarmproof new workers` writes the Roles that swarmproof needs"
 _NAMESPACES: Final = [Permission(verb, "namespaces") for verb in ("create", "get", "delete")]
 
 

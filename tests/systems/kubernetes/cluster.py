@@ -1,5 +1,6 @@
 """The private cluster of .ci/with-kubernetes. Tests never use any other, and observe it with kubectl."""
 
+import ctypes
 import json
 import os
 import secrets
@@ -22,6 +23,22 @@ def require_cluster() -> Path:
         refuse = pytest.fail if os.environ.get("CI") else pytest.skip
         refuse("Kubernetes tests need a private cluster: run .ci/kubernetes")
     return Path(os.environ["PRIVATE_CLUSTER"])
+
+
+@contextmanager
+def network(name: str) -> Iterator[None]:
+    """Move this thread, and the threads and processes that it starts, into a network of .ci/outside-node."""
+
+    def enter(file) -> None:
+        assert ctypes.CDLL(None).setns(file.fileno(), 0) == 0, f"cannot enter {file.name}"
+
+    require_cluster()
+    with Path("/proc/thread-self/ns/net").open() as before, Path("/run/netns", name).open() as wanted:
+        enter(wanted)
+        try:
+            yield
+        finally:
+            enter(before)
 
 
 def kubectl(*arguments, namespace: str = "", **options) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.systems.kubernetes import images
-from tests.systems.kubernetes.cluster import new_namespace, require_cluster
+from tests.systems.kubernetes.cluster import network, new_namespace, require_cluster
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -19,6 +19,20 @@ def namespace() -> Iterator[str]:
     """An empty namespace that permits faults."""
     with new_namespace(**{"swarmproof/faults": "allowed"}) as name:
         yield name
+
+
+@pytest.fixture
+def on_node() -> Iterator[None]:
+    """The test and its runs reach pods and cluster IPs. Others reach only the API server."""
+    with network("node"):
+        yield
+
+
+@pytest.fixture
+def beside_node() -> Iterator[None]:
+    """The test and its runs reach node ports."""
+    with network("lan"):
+        yield
 
 
 @pytest.fixture(scope="session")

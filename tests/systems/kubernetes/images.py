@@ -5,6 +5,7 @@
 
 import fcntl
 import hashlib
+import importlib.resources
 import json
 import platform
 import subprocess
@@ -15,6 +16,7 @@ import tempfile
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
+from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from tests.support.image_files import Root, python_files
 from tests.systems.kubernetes.cluster import require_cluster
 
@@ -127,15 +129,14 @@ PYTHONPATH = f"PYTHONPATH={_SITE}"
 
 
 def python() -> str:
+    """It also stands in for the image that a cluster would pull for agents and relays."""
+    make_image(DEFAULT_IMAGE, [python_layer()])
     return make_image("local/python:1", [python_layer()])
 
 
 def swarmproof(name: str = "local/swarmproof:1") -> str:
-    """This checkout and its environment's packages, as installed from a wheel."""
-    folders = {f"swarmproof/{folder}": folder for folder in ("users", "servers", "locustfiles")}
-    source = copy_layer(
-        {f"{_SITE}/{path}": REPOSITORY / one for path, one in {"swarmproof": "swarmproof", **folders}.items()}
-    )
+    """The swarmproof under test and its environment's packages."""
+    source = copy_layer({f"{_SITE}/swarmproof": Path(str(importlib.resources.files("swarmproof")))})
     return make_image(name, [python_layer(), packages_layer("*"), source], [PYTHONPATH], User="65534")
 
 

@@ -4,6 +4,8 @@ import json
 import time
 import urllib.request
 
+from tests.systems.kubernetes.cluster import network
+
 PORT = 8000
 #: `/` answers with the pod's name and process, and `/call/HOST` with what happened to a request to that host.
 SERVER = """
@@ -67,7 +69,7 @@ def ask(address: str, path: str = "/", port: int = PORT, timeout_s: float = 1.0)
     """The pod's answer, or {"error": ...} if there is none."""
     began = time.monotonic()
     try:
-        with urllib.request.urlopen(f"http://{address}:{port}{path}", timeout=timeout_s) as response:
+        with network("node"), urllib.request.urlopen(f"http://{address}:{port}{path}", timeout=timeout_s) as response:
             return json.load(response)
     except urllib.error.HTTPError as error:
         return json.load(error)

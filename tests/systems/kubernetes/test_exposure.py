@@ -213,6 +213,7 @@ def test_a_running_migration_is_no_ready_endpoint(namespace: str, python_image: 
 
 @pytest.mark.kubernetes
 @pytest.mark.parametrize(("keys", "expected"), [("", ("ClusterIP", None)), ("expose = true", ("LoadBalancer", AWS))])
+@pytest.mark.usefixtures("beside_node")
 def test_the_cluster_gets_the_restrictions(keys: str, expected: tuple, tmp_path: Path, python_image: str) -> None:
     security, mesh = {"pod-security.kubernetes.io/enforce": "baseline"}, {"linkerd.io/inject": "enabled"}
     home = with_metadata(named("Namespace", "shop"), labels=security, annotations=mesh)

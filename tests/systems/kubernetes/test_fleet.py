@@ -322,6 +322,7 @@ def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(i
 
 
 @pytest.mark.parametrize("is_loaded", [True, False])
+@pytest.mark.usefixtures("on_node")
 def test_the_traffic_watch_sees_whether_pods_load_a_local_target(fleet, shop, tmp_path, is_loaded):
     fleet.plan(tmp_path, PLAIN, f"http://{NODE}:{{app.port}}" if is_loaded else shop.host)
     with (tmp_path / "plan.toml").open("a") as plan:

@@ -114,6 +114,7 @@ def agents_in(namespace):
     return [next(iter(one["state"])) for one in statuses]
 
 
+@pytest.mark.usefixtures("on_node")
 def test_each_fault_takes_effect_with_only_the_permissions_of_the_role(tmp_path, namespace, python_image):
     app = peers.container(python_image)
     deploy(namespace, peers.deployment("web", 1, app), peers.deployment("db", 2, app))
@@ -175,13 +176,13 @@ class Relay:
     """A way to the API server that can fall silent, as a lost VPN does."""
 
     def __init__(self):
-        self.is_open, self.listener = threading.Event(), socket.create_server((NODE, 0))
+        self.is_open, self.listener = threading.Event(), socket.create_server(("127.0.0.1", 0))
         self.is_open.set()
         threading.Thread(target=self._accept, daemon=True).start()
 
     def kubeconfig(self, file):
         config = json.loads(Path("/run/k/config").read_text())
-        config["clusters"][0]["cluster"]["server"] = f"https://{NODE}:{self.listener.getsockname()[1]}"
+        config["clusters"][0]["cluster"]["server"] = f"https://127.0.0.1:{self.listener.getsockname()[1]}"
         file.write_text(json.dumps(config))
         return str(file)
 

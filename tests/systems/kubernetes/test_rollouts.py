@@ -105,7 +105,7 @@ def test_a_new_version_is_migrated_rolled_out_and_restored(namespace, folder):
     fault = """env = { VERSION = "3", PEER = "{web:80}" }
 migrate = ["sh", "-c", "echo $VERSION $PEER $DB_PASSWORD"]"""
     config = restricted_kubeconfig(
-        folder / "config", namespace, ROLES / "target-role.yaml", ROLES / "rollout-role.yaml"
+        folder / "config", namespace, *(ROLES / f"{name}-role.yaml" for name in ("target", "rollout", "relay"))
     )
     run = Run(folder, plan(namespace, fault, "150s").replace("[load]", f'kubeconfig = "{config}"\n[load]'))
     assert run.code == EXIT_VALID, run.output

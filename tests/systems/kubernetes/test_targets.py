@@ -99,6 +99,7 @@ def in_shop(shop: str, tmp_path_factory: pytest.TempPathFactory) -> str:
     return f'namespace = "{shop}"\nkubeconfig = "{config}"'
 
 
+@pytest.mark.usefixtures("beside_node")
 def test_a_graceful_deletion_in_a_fresh_namespace_is_valid_and_leaves_no_secret(tmp_path: Path) -> None:
     env = [{"name": "GREETING", "valueFrom": {"secretKeyRef": {"name": "login", "key": "word"}}}]
     job = {
@@ -127,6 +128,7 @@ def test_a_graceful_deletion_in_a_fresh_namespace_is_valid_and_leaves_no_secret(
     assert 4 <= faults_of(tmp_path)[1]["figures"]["exit_s"] < 14
     targets = checks_of(tmp_path)["targets"]
     assert (targets["verdict"], targets["evidence"]["reached"]) == ("valid", ["web"])
+    assert "the NodePort of the Service web" in done.stdout
     assert "whether web1 had any of the load" in done.stdout
     assert abs("".join(logs.values()).count("] GET / ") - targets["examined"]["operations"]) <= 2
     stored = b"".join(file.read_bytes() for file in latest.rglob("*") if file.is_file()) + done.stdout.encode()
@@ -161,6 +163,7 @@ def test_writes_that_die_with_their_pod_are_lost_and_a_replacement_must_become_r
     assert (kinds.UNHEALTHY_AT_END, "worker") in observed(tmp_path)
 
 
+@pytest.mark.usefixtures("on_node")
 def test_a_load_through_an_ingress_that_ends_within_the_grace_period_proves_nothing(tmp_path: Path) -> None:
     stubborn = workload("web", 2, env=[{"name": "DRAIN", "value": "100"}], pod={"terminationGracePeriodSeconds": 8})
     write_plan(tmp_path, stubborn, service("web"), INGRESS, target='ingress = "shop"', host=None, seconds=4)
@@ -204,6 +207,7 @@ def test_the_namespace_is_removed_after_a_sigkill(tmp_path: Path) -> None:
         await_removal(name)
 
 
+@pytest.mark.usefixtures("on_node")
 def test_without_the_label_no_kind_of_fault_changes_anything(shop: str, in_shop: str, tmp_path: Path) -> None:
     kubectl("label", "namespace", shop, "swarmproof/faults-")
     before = [one["metadata"]["uid"] for one in objects("pods", shop)]
@@ -234,6 +238,7 @@ def test_a_missing_permission_is_named_before_the_run(shop: str, tmp_path: Path)
     assert (done.returncode, "delete pods" in done.stderr) == (3, True)
 
 
+@pytest.mark.usefixtures("on_node")
 def test_the_role_suffices_and_incidents_are_observed(shop: str, in_shop: str, tmp_path: Path) -> None:
     kubectl("label", "--overwrite", "namespace", shop, "swarmproof/faults=allowed")
     stable, flapping = sorted(pods_of(shop, "web"), key=lambda pod: pod["metadata"]["name"])
@@ -291,6 +296,7 @@ def relay(to: tuple[str, int], cut: threading.Event) -> Iterator[int]:
         listener.shutdown(socket.SHUT_RDWR)
 
 
+@pytest.mark.usefixtures("on_node")
 def test_a_lost_api_and_load_that_goes_elsewhere_are_missing_evidence(shop: str, tmp_path: Path) -> None:
     config, cut = json.loads(Path("/run/k/config").read_text()), threading.Event()
     entry = config["clusters"][0]["cluster"]
@@ -317,6 +323,7 @@ def test_a_lost_api_and_load_that_goes_elsewhere_are_missing_evidence(shop: str,
     assert (targets["verdict"], targets["evidence"]["other_destinations"]) == ("unknown", [f"127.0.0.1:{other}"])
 
 
+@pytest.mark.usefixtures("on_node")
 def test_a_foreign_host_old_log_lines_and_a_fault_on_an_idle_pod(shop: str, in_shop: str, tmp_path: Path) -> None:
     kubectl("label", "--overwrite", "namespace", shop, "swarmproof/faults=allowed")
     kubectl("rollout", "status", "deployment/web", "--timeout=60s", namespace=shop)
