@@ -1,8 +1,9 @@
 """The events of each ledger as columns, with one row for each write."""
 
+import struct
 from array import array
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from sys import intern
@@ -46,7 +47,16 @@ ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
 REFUSED: Final = 2
 _OUTCOMES: Final = {OK: ACKNOWLEDGED, INFO: INDETERMINATE, FAIL: REFUSED}
-_STEPS: Final = {kind: kind for kind in (CHANGE, DELETE, SAW)}
+STEP_KINDS: Final = (WRITE, CHANGE, DELETE, SAW)
+_KIND_NUMBERS: Final = {kind: STEP_KINDS.index(kind) for kind in (CHANGE, DELETE, SAW)}
+#: The numbers of one step. `text_end` is where its key and source end in the text of all steps.
+_COLUMNS: Final = np.dtype(
+    [
+        *((name, "q") for name in ("call_ns", "return_ns", "key_hash", "text_end")),
+        *(("text_bytes", "I"), ("key_chars", "I"), ("kind", "B"), ("outcome", "B"), ("may_repeat", "?")),
+    ]
+)
+_ROW: Final = struct.Struct("=qqqqIIBB?")
 
 
 class ReadProblem(Enum):
@@ -93,8 +103,53 @@ class Step(NamedTuple):
         return trace_of(None if self.kind in (SAW, READ) else self.source)
 
 
-#: Makes a `Step` of a tuple with all its fields, in a third of the time.
-new_tuple: Final = tuple.__new__
+class Steps:
+    """Changes, deletions and reads in packed form. Most are only checked by column, and never become a `Step`."""
+
+    def __init__(self, steps: Iterable[Step] = ()) -> None:
+        self.values: list[Values | None] = []
+        self._rows, self._text = bytearray(), bytearray()
+        for step in steps:
+            self.add(*step)
+
+    def add(  # noqa: PLR0917  # the fields of `Step`
+        self,
+        kind: str,
+        key: str,
+        values: Values | None,
+        call_ns: int,
+        return_ns: int,
+        outcome: int,
+        source: str,
+        may_repeat: bool,
+    ) -> None:
+        text = (key + source).encode("utf-8", "surrogatepass")
+        self._text += text
+        end, number = len(self._text), _KIND_NUMBERS[kind]
+        self._rows += _ROW.pack(call_ns, return_ns, hash(key), end, len(text), len(key), number, outcome, may_repeat)
+        self.values.append(values)
+
+    def column(self, name: str) -> Ints:
+        """Return a view of one of `_COLUMNS`. A kind is an index of `STEP_KINDS`."""
+        return np.frombuffer(self._rows, _COLUMNS)[name]
+
+    def places_of(self, *kinds: str) -> Ints:
+        return np.flatnonzero(np.isin(self.column("kind"), [_KIND_NUMBERS[kind] for kind in kinds]))
+
+    def make_indeterminate(self, place: int) -> None:
+        self.column("outcome")[place], self.column("return_ns")[place] = INDETERMINATE, LARGEST
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def __getitem__(self, place: int) -> Step:
+        values, row = self.values[place], _ROW.unpack_from(self._rows, place * _ROW.size)
+        call_ns, return_ns, _, end, size, chars, kind, outcome, may_repeat = row
+        text = self._text[end - size : end].decode("utf-8", "surrogatepass")
+        return Step(STEP_KINDS[kind], text[:chars], values, call_ns, return_ns, outcome, text[chars:], may_repeat)
+
+    def __iter__(self) -> Iterator[Step]:
+        return map(self.__getitem__, range(len(self)))
 
 
 @dataclass(slots=True)
@@ -164,7 +219,7 @@ class LedgerHistory:
     #: `read_problem` as a sentence.
     problem: str = ""
     #: The changes, the deletions and what was passed to `saw`.
-    steps: list[Step] = field(default_factory=list)
+    steps: Steps = field(default_factory=Steps)
     reads_may_be_stale: bool = False
     #: The statuses that its `refused` lists.
     refused_statuses: list[int] = field(default_factory=list)
@@ -189,14 +244,15 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     try:
         for row in events.rows if isinstance(events, EventStream) else events:
             _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = row
-            if (kind := _STEPS.get(what)) is not None:  # in line, because a call for each event is slow
+            if what in _KIND_NUMBERS:
                 key, values = ref[0], ref[1]
-                if type(key) is not str or (values is not None if kind is DELETE else type(values) is not str):
-                    raise TypeError(f"a {kind} cannot have the value {ref!r}")
-                if kind is SAW:
-                    call_ns, request = 0 if ref[2] is None else call_ns - int(ref[2]), intern(ref[3])
-                step = kind, key, values, call_ns, return_ns or LARGEST, _OUTCOMES[status], request or "", len(ref) == 3
-                ledgers[name].steps.append(new_tuple(Step, step))
+                if type(key) is not str or (values is not None if what == DELETE else type(values) is not str):
+                    raise TypeError(f"a {what} cannot have the value {ref!r}")
+                if what == SAW:
+                    call_ns, request = 0 if ref[2] is None else call_ns - int(ref[2]), ref[3]
+                ledgers[name].steps.add(
+                    what, key, values, call_ns, return_ns or LARGEST, _OUTCOMES[status], request or "", len(ref) == 3
+                )
                 continue
             if what != WRITE:
                 if what == DECLARE:  # before the writes that follow it are misread as damaged
@@ -218,7 +274,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
                 raise ValueError(f"refs and ids must be strings, not {Event(*row).value!r}")
             writes.refs.append(ref)
             writes.ids.append(server_id)
-            writes.requests.append(request)
+            writes.requests.append(request and intern(request))
             writes.outcomes.append(_OUTCOMES[status])
             writes.call_ns.append(call_ns)
             writes.return_ns.append(LARGEST if return_ns is None else return_ns)
@@ -226,7 +282,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
             if not isinstance(name, str):
                 raise TypeError("its key must be the ledger's name")
             _complete(ledgers[name], sorted(others.pop(name, ()), key=lambda one: one.call_ns))
-    except (TypeError, ValueError, LookupError, AttributeError, OverflowError) as error:
+    except (TypeError, ValueError, LookupError, AttributeError, OverflowError, struct.error) as error:
         raise HistoryError(f"invalid ledger event: {error}") from error
     return dict(sorted(ledgers.items()))
 
@@ -249,10 +305,9 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
         ledger.refused_statuses += map(int, event.value.get("refused", ()))
         ledger.follows = None if follows is None else str(follows)
     if retracted := {one.value[0] for one in by_kind[DETAIL] if UNOBSERVED_EDIT in one.value[3:]}:
-        ledger.steps = [
-            one._replace(outcome=INDETERMINATE, return_ns=LARGEST) if one.key in retracted and one.kind != SAW else one
-            for one in ledger.steps
-        ]
+        for place, step in enumerate(ledger.steps):
+            if step.key in retracted and step.kind != SAW:
+                ledger.steps.make_indeterminate(place)
     _add_details(ledger.writes, [one for one in by_kind[DETAIL] if UNOBSERVED_EDIT not in one.value[3:]])
     proofs, reads = by_kind[PROOF], by_kind[READ]
     is_proved = any(proof.status == OK for proof in proofs)

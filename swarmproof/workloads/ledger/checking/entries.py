@@ -2,12 +2,10 @@
 
 from array import array
 from bisect import bisect_right
-from collections import defaultdict
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain, count, repeat
-from operator import attrgetter, itemgetter
-from typing import Final
+from itertools import chain
 
 import numpy as np
 
@@ -15,9 +13,16 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools, Ints
 from swarmproof.records.histories.entry_values import digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
-
-_KINDS: Final = {WRITE: 0, CHANGE: 1, DELETE: 2, SAW: 3}
+from swarmproof.workloads.ledger.history import (
+    ACKNOWLEDGED,
+    INDETERMINATE,
+    REFUSED,
+    STEP_KINDS,
+    LedgerHistory,
+    Step,
+    Steps,
+    Writes,
+)
 
 
 @dataclass(slots=True)
@@ -99,13 +104,12 @@ class Entries:
         numbers[rows], numbers[written:] = np.arange(len(rows)), np.arange(len(rows), len(self))
 
         def column(of_writes: "array[int] | bytearray", name: str) -> Ints:
-            of_steps = np.fromiter(map(itemgetter(Step._fields.index(name)), steps), np.int64, len(steps))
-            return np.append(np.asarray(of_writes)[rows], of_steps)
+            return np.append(np.asarray(of_writes)[rows], steps.column(name))
 
         entry, call_ns = numbers[np.append(rows, owners)], column(writes.call_ns, "call_ns")
-        kinds = np.frombuffer(bytes(len(rows)) + bytes([_KINDS[step.kind] for step in steps]), np.uint8)
-        order = np.lexsort((np.where(kinds == _KINDS[WRITE], -LARGEST, call_ns), entry))
-        values = chain(map(writes.field_values.get, rows.tolist()), map(attrgetter("values"), steps))
+        kinds = column(bytearray([STEP_KINDS.index(WRITE)]) * written, "kind")
+        order = np.lexsort((np.where(kinds == STEP_KINDS.index(WRITE), -LARGEST, call_ns), entry))
+        values = chain(map(writes.field_values.get, rows.tolist()), steps.values)
         #: By step.
         self.entry, self.call_ns, self._kinds = entry[order], call_ns[order], kinds[order]
         self.return_ns = column(writes.return_ns, "return_ns")[order]
@@ -131,7 +135,7 @@ class Entries:
         return [self._steps[place] for place in np.sort(self._places[chosen]).tolist()]
 
     def of_kind(self, kind: str) -> Bools:
-        return np.asarray(self._kinds == _KINDS[kind])
+        return np.asarray(self._kinds == STEP_KINDS.index(kind))
 
     def acknowledged(self, kind: str) -> Bools:
         return np.asarray(self.of_kind(kind) & (self.outcomes == ACKNOWLEDGED))
@@ -155,10 +159,23 @@ class Entries:
         }
 
 
-def _owners(writes: Writes, steps: list[Step]) -> tuple[Ints, list[str]]:
+def _rows_with(hashes: Ints, keys: Sequence[str | None]) -> Ints:
+    """Return, for each hash, the last row whose key has it, or -1. Hashes have as many bits as the values' digests."""
+    if not keys:
+        return np.full(len(hashes), -1)
+    known = np.fromiter(map(hash, keys), np.int64, len(keys))
+    rows, order, found = np.argsort(known, kind="stable"), np.argsort(hashes), np.empty_like(hashes)
+    found[order] = rows[np.searchsorted(known[rows], hashes[order], "right") - 1]  # sorted, for the cache's sake
+    return np.where(known[found] == hashes, found, -1)
+
+
+def _owners(writes: Writes, steps: Steps) -> tuple[Ints, list[str]]:
     """Return the row of each step's write, and the keys that have none. Their numbers follow the last row."""
-    by_ref, end_of = dict(zip(writes.refs, count())), writes.return_ns.__getitem__
-    owners = np.fromiter(map(by_ref.get, map(attrgetter("key"), steps), repeat(-1)), np.int64, len(steps))
+    hashes, end_of = steps.column("key_hash").copy(), writes.return_ns.__getitem__
+    owners = _rows_with(hashes, writes.refs)
+    if (is_open := owners < 0).any():
+        uses = Counter(chain(writes.ids, (server_id for _, server_id in writes.further_ids)))
+        owners[is_open] = _rows_with(hashes[is_open], [one if uses[one] == 1 else None for one in writes.ids])
     by_id, foreign = defaultdict[str | None, list[int]](list), dict[str, int]()
     if places := np.flatnonzero(owners < 0).tolist():
         for row, server_id in sorted((*enumerate(writes.ids), *writes.further_ids), key=lambda pair: end_of(pair[0])):

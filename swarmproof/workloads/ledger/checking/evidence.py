@@ -12,9 +12,9 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped
 from swarmproof.records.histories.entry_values import WHOLE, label_of
-from swarmproof.records.histories.ledgers import DELETE, SAW, WRITE
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
 from swarmproof.workloads.ledger.checking.findings import REFUSED_EDITS, WRITE_KINDS, Finding
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Steps, Writes
 
 #: For each kind of violation.
 MAX_REFS: Final = 1000
@@ -25,14 +25,15 @@ RECENT_NS: Final = 2_000_000_000
 OUTCOME_NAMES: Final = {ACKNOWLEDGED: "acknowledged", INDETERMINATE: "indeterminate", REFUSED: "refused"}
 
 
-def at_risk(writes: Writes, asked: Asked, steps: Sequence[Step] = ()) -> list[dict[str, Any]]:
+def at_risk(writes: Writes, asked: Asked, steps: Steps | None = None) -> list[dict[str, Any]]:
     """For each fault, the writes that were acknowledged just before it, in flight, or sent while it lasted."""
     if not asked.faults:
         return []
     call, end = np.asarray(writes.call_ns), writes.ends()
     acknowledged = end[np.asarray(writes.outcomes) == ACKNOWLEDGED]
-    if edits := [(one.call_ns, one.return_ns, one.outcome) for one in steps if one.kind != SAW]:
-        sent, done, outcomes = np.array(edits).T  # the end of an indeterminate edit is not recorded
+    if steps:
+        edits = steps.places_of(CHANGE, DELETE)  # the end of an indeterminate one is not recorded
+        sent, done, outcomes = (steps.column(name)[edits] for name in ("call_ns", "return_ns", "outcome"))
         call, end = np.append(call, sent), np.append(end, np.where(outcomes == INDETERMINATE, sent, done))
         acknowledged = np.append(acknowledged, done[outcomes == ACKNOWLEDGED])
     return [

@@ -13,7 +13,7 @@ import numpy as np
 
 from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.verdict import plural
-from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, OutsideRequests
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, OutsideRequests
 from swarmproof.workloads.ledger.checking import old_untracked
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.evidence import entries
@@ -166,9 +166,10 @@ class _Excuses:
 
     @cached_property
     def _paths(self) -> list[list[str]]:
-        writes, steps = self._audit.writes, [step for step in self._audit.steps if step.kind != SAW]
+        writes, steps = self._audit.writes, self._audit.steps
+        edits = steps.places_of(CHANGE, DELETE)
         traces = [*map(writes.trace, range(0, len(writes.refs), len(writes.refs) // _SAMPLED_BLOCKS + 1))]
-        traces += [step.trace for step in steps[:: len(steps) // _SAMPLED_BLOCKS + 1]]
+        traces += [steps[place].trace for place in edits[:: len(edits) // _SAMPLED_BLOCKS + 1]]
         paths = {self._audit.how.path, *(attempt.path for trace in traces for attempt in trace.attempts)}
         return list(filter(None, map(_segments, set(map(shape_of, paths)))))
 

@@ -32,8 +32,11 @@ def field_columns(values: NDArray[Any]) -> tuple[list[str], Ints, Ints, Ints]:
         raise HistoryError("invalid ledger event: a value has a field without a token")
     fields = np.flatnonzero(~is_end)
     at = 2 * fields
-    _, firsts, name = np.unique(_hashes(data, starts[at], sizes[at]), return_index=True, return_inverse=True)
-    names = [data[starts[part] : tabs[part]].decode() for part in at[firsts]]
+    hashes = _hashes(data, starts[at], sizes[at])
+    name = np.searchsorted(distinct := np.unique(hashes), hashes)
+    examples = np.empty_like(distinct)
+    examples[name] = at
+    names = [data[starts[part] : tabs[part]].decode() for part in examples]
     digest = _hashes(data, starts[at + 1], np.minimum(sizes[at + 1], DIGEST_CHARS))
     return names, places[np.cumsum(is_end)[fields]], name, digest
 

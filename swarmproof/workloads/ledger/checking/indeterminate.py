@@ -14,7 +14,7 @@ from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, End
 from swarmproof.records.histories.ledgers import CHANGE, DECLINED, DELETE, INDETERMINATE_WRITES, STALLED_LEDGER, STOPPED
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.entries import Entries
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Writes
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Steps, Writes
 
 #: A ledger has stopped working if so many writes at its end came to nothing, and chance is less likely than this.
 _MIN_STALLED: Final = 5
@@ -32,15 +32,16 @@ def injected_statuses(step: Step, outcome: int, asked: Asked) -> Iterator[int]:
             yield injected.status
 
 
-def reopen(steps: list[Step], asked: Asked) -> list[int]:
+def reopen(steps: Steps, asked: Asked) -> list[int]:
     """Make the edits indeterminate whose outcome is no promise of the system. Returns their injected statuses."""
     statuses = []
-    for place, step in enumerate(steps):
+    for place in np.flatnonzero((steps.column("outcome") == REFUSED) | bool(asked.injected)).tolist():
+        step = steps[place]
         if asked.injected and (status := next(injected_statuses(step, step.outcome, asked), None)):
             statuses.append(status)
         elif step.outcome != REFUSED or not _may_have_deleted(step, asked):
             continue
-        steps[place] = step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
+        steps.make_indeterminate(place)
     return statuses
 
 

@@ -16,7 +16,7 @@ from swarmproof.workloads.ledger.checking import old_resource_notes
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step, Steps
 
 _MISREAD: Final = "it was absent or differed in its last read before the script removed it"
 _ALL_EDITS: Final = "edits and deletions"
@@ -103,7 +103,7 @@ class _Narrowing:
         for path in self._paths.values():
             self._check_edits(path)
             self._check_deletions(path)
-        self._ledger.steps = [step for path in self._paths.values() for step in self._narrowed(path)]
+        self._ledger.steps = Steps(step for path in self._paths.values() for step in self._narrowed(path))
         for row in list(writes.field_values):
             known = self._paths.get(writes.ids[row] or "")
             if kept := only_fields(

@@ -201,7 +201,7 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
     if partial := [trace for trace in traces if any(attempt.is_success for attempt in trace.attempts)]:
         yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
     ignores_deletions = audit.leader and not audit.edits and audit.how.reconnections is None
-    if ignores_deletions and any(step.kind == DELETE for step in audit.steps):
+    if ignores_deletions and audit.steps.places_of(DELETE).size:
         yield f"{name} for the deleted entries of {audit.ledger.follows}"
     if count := audit.orphans.interrupted:
         yield f"{plural(count, 'write')} found only in {name}, whose user was stopped in the block"

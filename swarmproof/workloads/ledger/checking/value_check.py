@@ -143,7 +143,7 @@ class ValueCheck:
         register, starts = _groups(entry * len(names) + name)
         is_read, is_final = column(self._is_read, True), step >= span.stop - span.start
         call_ns, return_ns = column(entries.call_ns, self._final.call_ns), column(entries.return_ns, LARGEST)
-        is_edited = np.logical_or.reduceat(~is_read, starts)
+        is_edited = np.bincount(register, ~is_read) > 0
         # The edit that began last before a read is current. So is the one before it, until the last has ended.
         is_applied = ~is_read & (column(entries.outcomes, 0) != REFUSED)
         latest = np.maximum.accumulate(np.where(is_applied, np.arange(len(step)), -1))
@@ -160,7 +160,7 @@ class ValueCheck:
         self.with_unknown_start += len(_distinct(entry[starts[is_edited & ~column(self._is_write, False)[starts]]]))
         self.seen_edits += len(_distinct(step[(shown_ns >= call_ns) & column(self._is_change, False)]))
         doubtful = defaultdict(list)
-        for row in starts[is_edited & np.logical_or.reduceat(is_read & ~is_current, starts)].tolist():
+        for row in starts[is_edited & (np.bincount(register, is_read & ~is_current) > 0)].tolist():
             doubtful[first + entry.item(row)].append(names[name[row]])
         return doubtful
 
@@ -183,7 +183,10 @@ def _maxima(keys: Ints, *columns: NDArray[Any]) -> list[NDArray[Any]]:
     """Return, for each row of each column, the maximum among the rows with its key."""
     order, group = np.argsort(keys), np.empty_like(keys)
     group[order], starts = _groups(keys[order])
-    return [np.maximum.reduceat(column[order], starts)[group] for column in columns]
+    maxima = [column[order[starts]].astype(np.int64) for column in columns]
+    for result, column in zip(maxima, columns, strict=True):
+        np.maximum.at(result, group, column.astype(np.int64))  # `reduceat` is slow for groups of two or three
+    return [result.astype(column.dtype)[group] for result, column in zip(maxima, columns, strict=True)]
 
 
 def _distinct(indexes: Ints) -> Ints:
