@@ -5,7 +5,8 @@ import html
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextvars import ContextVar
 from functools import lru_cache
 from typing import Final
 from urllib.parse import quote, quote_plus, unquote
@@ -37,6 +38,7 @@ _ALPHANUMERIC: Final = re.compile(r"[^\W_]")
 _known: dict[str, tuple[int, int]] = {}
 #: The index of a version of `_known`. It is built when first needed.
 _index: tuple[object, Pieces] = (_known, Pieces(()))
+_spared: ContextVar[Sequence[str]] = ContextVar("spared", default=())
 
 
 def redact(text: str) -> str:
@@ -130,9 +132,21 @@ def _as_json(value: str) -> str:
 
 def _add(values: dict[str, tuple[int, int]]) -> None:
     global _known
+    if names := _spared.get():
+        values = {value: context for value, context in values.items() if not any(value in name for name in names)}
     if len(_known) < _MAX_VALUES and not values.keys() <= _known.keys():
         _known = _known | values
         _redact_cached.cache_clear()
+
+
+@contextlib.contextmanager
+def sparing(names: Sequence[str]) -> Iterator[None]:
+    """Within the block, do not remember a value that is part of one of these public names, since it would hide them."""
+    token = _spared.set(names)
+    try:
+        yield
+    finally:
+        _spared.reset(token)
 
 
 def forget() -> None:

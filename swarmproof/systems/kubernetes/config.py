@@ -10,7 +10,7 @@ from pydantic import Field, PrivateAttr, model_validator
 from swarmproof.systems.kubernetes import preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
-from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, neighbours, requirements
+from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, neighbours, rendering, requirements
 from swarmproof.systems.kubernetes.copying.manifests import read_manifests, remember_secrets, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
@@ -28,7 +28,7 @@ from swarmproof.targets.tables import Duration, PathText, TargetTableBase
 #: The tables of one namespace share a stack within each supervisor.
 _stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
 _LISTED: Final = {**RESOURCES, "Service": "services", "Ingress": "ingresses"}
-_ONLY_WITH_MANIFESTS: Final = ("exclude", "external", "pull_secrets", *Choices._fields)
+_ONLY_WITH_MANIFESTS: Final = ("helm_values", "helm_release", "exclude", "external", "pull_secrets", *Choices._fields)
 
 
 class KubernetesTable(TargetTableBase):
@@ -40,7 +40,11 @@ class KubernetesTable(TargetTableBase):
     kubeconfig: PathText | None = None
     """The kubeconfig, relative to the plan. Default: `$KUBECONFIG`, or `~/.kube/config`."""
     manifests: list[PathText] = Field([], max_length=256)
-    """Files and folders of YAML or JSON. They are applied to a fresh namespace, which is removed afterwards."""
+    """Files, folders, charts and kustomizations. They are applied to a fresh namespace, which is removed afterwards."""
+    helm_values: list[PathText] = Field([], max_length=256)
+    """Values files for the charts in `manifests`. Later ones take precedence."""
+    helm_release: str | None = Field(None, pattern=r"^[a-z0-9][-a-z0-9.]*$")
+    """The release name with which those charts are rendered. Default: each chart's name."""
     namespace: str | None = Field(None, min_length=1)
     """An existing namespace, instead of `manifests`. Faults need its label `swarmproof/faults=allowed`."""
     ingress: str | None = None
@@ -73,6 +77,7 @@ class KubernetesTable(TargetTableBase):
     _definition: Definition | None = PrivateAttr(None)
     _names: Names | None = PrivateAttr(None)
     _excluded: list[Object] = PrivateAttr([])
+    _source_warnings: list[str] = PrivateAttr([])
     _unused_hooks: list[str] = PrivateAttr([])
 
     @model_validator(mode="after")
@@ -124,7 +129,9 @@ class KubernetesTable(TargetTableBase):
             raise ValueError("the manifests are malformed; check them with `kubectl apply --dry-run=server`") from error
 
     def _read_manifests(self, folder: Path) -> list[Object]:
-        objects = read_manifests(folder, self.manifests)
+        helm = rendering.HelmOptions([folder / file for file in self.helm_values], self.helm_release)
+        objects = read_manifests(folder, self.manifests, helm)
+        self._source_warnings = list(rendering.bypassed_kustomizations([folder / path for path in self.manifests]))
         known = {name for one in objects for name in (one["kind"], title(one))}
         if unknown := [name for name in self.exclude if name not in known]:
             raise ValueError(f"exclude: the manifests have no {unknown[0]}")
@@ -165,7 +172,11 @@ class KubernetesTable(TargetTableBase):
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         if not self._names:
             return []
-        return [*isolation.differences(self.definition, self._names), *requirements.warnings(self.definition)]
+        return [
+            *self._source_warnings,
+            *isolation.differences(self.definition, self._names),
+            *requirements.warnings(self.definition),
+        ]
 
     def preflight_faults(self, faults: Sequence[FaultUse]) -> list[str]:
         self.definition.planned_faults = [fault for fault in faults if preflight.concerns(self.definition, fault)]

@@ -61,6 +61,7 @@ class Stack(Target):
         #: Whether the Services must answer from this machine. Otherwise references get their names in the cluster.
         self.needs_local_addresses = True
         self.has_remote_workers = False
+        self.pull_secrets = definition.image_pull_secrets
         self.changes = Changes(self.cluster, self.namespace, self.run, self.guard, is_fresh=definition.is_fresh)
         self._names, self._around, self._ready_within_s = names, around, ready_within_s
         self._closed, self._cancelled = threading.Event(), threading.Event()

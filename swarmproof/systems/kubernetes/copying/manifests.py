@@ -1,45 +1,49 @@
-"""Reads manifests: files and folders of YAML or JSON, with several documents or Lists. No error quotes their text."""
+"""Reads the objects of files, folders, charts and kustomizations, and hides their secrets. No error quotes them."""
 
 import base64
-import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.redaction import remember, remember_secret
-from swarmproof.core.redaction.known import remember_declared
+from swarmproof.core.redaction.known import remember_declared, sparing
+from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
+from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE, HelmOptions, is_chart, recipes_in, render
 from swarmproof.targets.kubernetes_api import Object
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
 _MAX_FILE_BYTES: Final = 16 * 1024 * 1024
-#: Aliases can multiply a small file.
-_MAX_VALUES: Final = 1_000_000
 _MAX_REPLICAS: Final = 1000
-_RENDER: Final = "render it first, as with `kubectl kustomize` or `helm template`, and name the result"
 
 
-def read_manifests(folder: Path, paths: Sequence[str]) -> list[Object]:
+def read_manifests(folder: Path, paths: Sequence[str], helm: HelmOptions | None = None) -> list[Object]:
     """The objects in the order of the files. Their secrets are hidden from now on. Errors: ValueError."""
+    files, helm = dict.fromkeys(file for path in paths for file in _files(folder / path)), helm or HelmOptions()
+    if any(helm) and not any(map(is_chart, files)):
+        raise ValueError(f"Helm's values and release name need a chart, and there is none in {', '.join(paths)}")
     objects: dict[tuple[str, str, str], Object] = {}
-    for file in dict.fromkeys(file for path in paths for file in _files(folder / path)):
-        for body in _objects_in(file):
-            remember_secrets(body)
+    for file in files:
+        for body in _objects_in(render(file, helm), f"the output of {file}") if recipes_in(file) else read_file(file):
+            if body["metadata"].get("namespace") == FRESH_NAMESPACE:
+                del body["metadata"]["namespace"]
             key = (body["kind"], body["metadata"]["name"], str(body["metadata"].get("namespace") or ""))
-            if objects.setdefault(key, body) is not body:
-                raise ValueError(f"{file}: {title(body)} is defined twice")
-    _remember_plain_values(list(objects.values()))
+            if objects.setdefault(key, body) != body:
+                raise ValueError(f"{file}: {title(body)} is defined twice, in different ways")
+    # The run's records identify things by these names.
+    with sparing(["kubernetes", FRESH_NAMESPACE, *(name for _, name, _ in objects)]):
+        for body in objects.values():
+            remember_secrets(body)
     return list(objects.values())
 
 
-def _remember_plain_values(objects: Sequence[Object]) -> None:
-    """The words and numbers in Secrets, except those in names by which the run's records identify things."""
-    names = ["swarmproof", "kubernetes", *(one["metadata"]["name"] for one in objects)]
-    for body in (one for one in objects if one["kind"] == "Secret"):
-        for value in secret_values(body).values():
-            for spelling in (value.strip(), base64.b64encode(value.encode()).decode()):
-                if not any(spelling in name for name in names):
-                    remember_declared(spelling)
+def read_file(file: Path) -> list[Object]:
+    """The objects in a plain file. Their secrets are not remembered. Errors: ValueError."""
+    try:
+        with file.open("rb") as opened:
+            return list(_objects_in(opened.read(_MAX_FILE_BYTES + 1), str(file)))
+    except OSError as error:
+        raise ValueError(f"cannot read {file}: {error.strerror}") from error
 
 
 def title(body: Object) -> str:
@@ -50,8 +54,8 @@ def remember_secrets(body: Object) -> None:
     """The values of a Secret, and the settings of other objects that look like secrets."""
     if body["kind"] == "Secret":
         for value in secret_values(body).values():
-            for spelling in (value, value.strip(), base64.b64encode(value.encode()).decode()):
-                remember_secret(spelling)
+            remember_declared(value.strip())
+            remember_declared(base64.b64encode(value.encode()).decode())
             remember(value)
         for value in (body.get("data") or {}).values():
             remember_secret(str(value))
@@ -81,30 +85,36 @@ def tables_in(value: Any) -> Iterator[Object]:
 
 
 def _files(path: Path) -> list[Path]:
-    """As `kubectl apply -f`, without the subfolders, which often hold variants of the same objects."""
+    """Its recipe, or else its files as for `kubectl apply -f`: subfolders often hold variants of the same objects."""
     if not path.exists():
         raise ValueError(f"manifests: there is no {path}")
-    if not path.is_dir():
-        return [path]
+    if (recipes := recipes_in(path))[1:]:
+        raise ValueError(f"manifests: {path} has both {recipes[0].name} and {recipes[1].name}; name one of these files")
+    if recipes or not path.is_dir():
+        return recipes or [path]
     if not (files := sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.is_file())):
         raise ValueError(f"manifests: {path} has no {', '.join(SUFFIXES)} file; subfolders must be listed separately")
     return files
 
 
-def _objects_in(file: Path) -> Iterator[Object]:
-    if file.stem in ("kustomization", "Chart"):
-        raise ValueError(f"{file} is not a manifest; {_RENDER}")
-    pending = [document for document in _parse(file) if document is not None]
+def _objects_in(data: bytes, source: str) -> Iterator[Object]:
+    if len(data) > _MAX_FILE_BYTES:
+        raise ValueError(f"{source} is larger than {_MAX_FILE_BYTES >> 20} MiB")
+    try:
+        pending = parse_documents(data)
+    except DocumentError as error:
+        hint = "; if it is a template, name its chart's folder" if b"{{" in data else ""
+        raise ValueError(f"{source} is not a valid manifest: {error}{hint}") from None
     while pending:
         body = pending.pop(0)
         if not (isinstance(body, dict) and all(isinstance(body.get(key), str) for key in ("kind", "apiVersion"))):
-            raise ValueError(f"{file} has a document without `apiVersion` and `kind`")
+            raise ValueError(f"{source} has a document without `apiVersion` and `kind`")
         if body["kind"].endswith("List") and isinstance(body.get("items"), list):
             pending[:0] = body["items"]
         elif not (isinstance(body.get("metadata"), dict) and isinstance(body["metadata"].get("name"), str)):
-            raise ValueError(f"{file} has a {body['kind']} without metadata.name")
+            raise ValueError(f"{source} has a {body['kind']} without metadata.name")
         elif wrong := _malformed(body):
-            raise ValueError(f"{file}: {title(body)} has no valid {wrong}")
+            raise ValueError(f"{source}: {title(body)} has no valid {wrong}")
         else:
             yield body
 
@@ -126,39 +136,3 @@ def _malformed(body: Object) -> str:
             return "spec.replicas"
         return "" if isinstance(spec.get("template"), dict) else "spec.template"
     return ""
-
-
-def _parse(file: Path) -> list[Any]:
-    import yaml  # it comes with the extra
-
-    class Loader(yaml.SafeLoader):  # type: ignore[misc]
-        """A date stays text, as for kubectl."""
-
-    Loader.add_constructor("tag:yaml.org,2002:timestamp", Loader.construct_yaml_str)
-    try:
-        if file.stat().st_size > _MAX_FILE_BYTES:
-            raise ValueError(f"{file} is larger than {_MAX_FILE_BYTES >> 20} MiB")
-        text = file.read_text("utf-8-sig")
-        with suppress(json.JSONDecodeError):
-            return [json.loads(text)]
-        budget = iter(range(_MAX_VALUES))
-        return [_copied(document, budget) for document in yaml.load_all(text, Loader)]
-    except OSError as error:
-        raise ValueError(f"cannot read {file}: {error.strerror}") from error
-    except (yaml.YAMLError, UnicodeDecodeError, RecursionError, _NotJson) as error:
-        mark = getattr(error, "problem_mark", None)
-        hint = f"; if it is a template, {_RENDER}" if mark and "{{" in text else ""
-        raise ValueError(f"{file}{f', line {mark.line + 1},' if mark else ''} is not a valid manifest{hint}") from None
-
-
-class _NotJson(Exception):
-    pass
-
-
-def _copied(value: Any, budget: Iterator[int]) -> Any:
-    """Without shared parts, so that a change of one place changes no other."""
-    if next(budget, None) is None or not isinstance(value, dict | list | str | int | float | None):
-        raise _NotJson
-    if isinstance(value, dict):
-        return {key if isinstance(key, str) else json.dumps(key): _copied(one, budget) for key, one in value.items()}
-    return [_copied(one, budget) for one in value] if isinstance(value, list) else value

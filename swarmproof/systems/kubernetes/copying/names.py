@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.systems.kubernetes.copying.manifests import secret_values, tables_in, title
+from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE
 from swarmproof.systems.kubernetes.copying.variables import Setting, expanded
 from swarmproof.systems.kubernetes.definition import hosts_of
 from swarmproof.targets.kubernetes_api import Object
@@ -25,8 +26,8 @@ _HARMLESS: Final = re.compile(r"kubernetes\.default(\.svc.*)?|kube-dns\.kube-sys
 #: `web.com` is not the Service web of a namespace com.
 _DOMAINS: Final = frozenset({"com", "org", "net", "io", "py", "js"})
 _SHOWN: Final = 5
-#: Replaces the name of the run's namespace, which is not known yet.
-_FRESH: Final = "swarmproof-fresh"
+#: What a chart has in place of `.Release.Namespace`, unless that is part of a longer name.
+_RELEASE_NAMESPACE: Final = re.compile(rf"(?<![-\w]){FRESH_NAMESPACE}(?![-\w])")
 
 #: Gets the key of a setting and its text, and returns the new text.
 _Visit = Callable[[str, str], str]
@@ -65,7 +66,7 @@ class Names:
         self._services = {one["metadata"]["name"] for one in objects if one["kind"] == "Service"}
         homes = {one["metadata"].get("namespace") or "" for one in objects}
         homes |= {one["metadata"]["name"] for one in objects if one["kind"] == "Namespace"}
-        if len(homes := homes - {""}) > 1:
+        if len(homes := homes - {"", FRESH_NAMESPACE}) > 1:
             raise ValueError(
                 f"the manifests name several namespaces ({', '.join(sorted(map(str, homes)))}), and a run has only "
                 "one; leave out the objects of the others with `exclude`"
@@ -79,12 +80,15 @@ class Names:
         changed = []
 
         def replace(found: re.Match[str]) -> str:
-            if (place := self._own_namespace_in(found)) is None:
+            if FRESH_NAMESPACE in found[0].split(".") or (place := self._own_namespace_in(found)) is None:
                 return found[0]
             changed.append(parts := found[0].split("."))
             return ".".join([*parts[:place], namespace, *parts[place + 1 :]])
 
-        _visit_settings(body, lambda _, text: _NAME.sub(replace, text))
+        _visit_settings(body, lambda _, text: _RELEASE_NAMESPACE.sub(namespace, _NAME.sub(replace, text)))
+        for reference in _namespace_references(body):
+            for key in reference:
+                _visit(reference, key, key, lambda _, text: _RELEASE_NAMESPACE.sub(namespace, text))
         return bool(changed)
 
     def problems(self) -> list[str]:
@@ -146,12 +150,12 @@ class Names:
                 settings.append(Setting(title(body), key, text))
                 return text
 
-            self.rewrite(body, _FRESH)
+            self.rewrite(body, FRESH_NAMESPACE)
             _visit_settings(body, note)
-        return [*settings, *expanded(objects, _FRESH)]
+        return [*settings, *expanded(objects, FRESH_NAMESPACE)]
 
     def _is_allowed(self, host: str) -> bool:
-        return self._is_external(host) or bool(_HARMLESS.fullmatch(host)) or _FRESH in host.split(".")
+        return self._is_external(host) or bool(_HARMLESS.fullmatch(host)) or FRESH_NAMESPACE in host.split(".")
 
     def _classify(self, found: re.Match[str], key: str) -> bool | None:
         """None if it is harmless, or no host."""
@@ -172,6 +176,14 @@ class Names:
         if parts[-1] in self._services:  # a pod of a StatefulSet: db-0.db
             return None
         return len(parts) == 2 and ((parts[0] in self._services and parts[1] not in _DOMAINS) or parts[1] == self.home)
+
+
+def _namespace_references(body: Object) -> Iterator[Object]:
+    """The mappings that name namespaces in a RoleBinding, a NetworkPolicy or an affinity."""
+    yield from tables_in(body.get("subjects"))
+    for part in tables_in(body.get("spec")):
+        yield from tables_in(part.get("namespaceSelector"))
+        yield from [part] if "topologyKey" in part else ()
 
 
 def _visit_settings(body: Object, visit: _Visit) -> None:

@@ -1,0 +1,116 @@
+"""Has Helm render charts, and Kustomize kustomizations.
+
+Each run renders them again, so a plan cannot test an outdated copy. The result has Secrets, and stays in memory.
+"""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from swarmproof.core.redaction import redact, remember
+from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
+
+CHART: Final = "Chart.yaml"
+KUSTOMIZATIONS: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+#: Stands for the run's namespace, which has no name yet. Helm would otherwise take that of the current context.
+FRESH_NAMESPACE: Final = "swarmproof-fresh"
+#: A kustomization may clone its base.
+_RENDER_WITHIN_S: Final = 120
+_MAX_RELEASE_CHARS: Final = 53
+_REASON_CHARS: Final = 500
+_QUOTED: Final = re.compile(r"""(?<!\w)(['"`])(.*?)\1(?!\w)""")
+
+
+class HelmOptions(NamedTuple):
+    """`values`: files. `release`: None means the chart's name."""
+
+    values: Sequence[Path] = ()
+    release: str | None = None
+
+
+def recipes_in(path: Path) -> list[Path]:
+    """Return the Chart.yaml, packaged chart or kustomization file that a path means. Plain manifests have none."""
+    if path.is_dir():
+        return [path / name for name in (CHART, *KUSTOMIZATIONS) if (path / name).is_file()]
+    return [path] if is_chart(path) or path.name in KUSTOMIZATIONS else []
+
+
+def is_chart(recipe: Path) -> bool:
+    return recipe.name == CHART or recipe.suffix == ".tgz"
+
+
+def read_settings(file: Path) -> dict[str, Any]:
+    """Return the mapping in a recipe or a values file. It is left to the tool to say what is wrong with one."""
+    with suppress(OSError, DocumentError):
+        return next((document for document in parse_documents(file.read_bytes()) if isinstance(document, dict)), {})
+    return {}
+
+
+def bypassed_kustomizations(paths: Sequence[Path]) -> Iterator[str]:
+    """Yield a warning for each folder whose files are named one by one although it has a kustomization."""
+    for folder in dict.fromkeys(path.parent for path in paths if path.is_file() and not recipes_in(path)):
+        for recipe in recipes_in(folder):
+            if not is_chart(recipe) and folder not in paths and recipe not in paths:
+                yield f"{recipe} is not applied, because `manifests` names files beside it; name the folder to apply it"
+
+
+def render(recipe: Path, helm: HelmOptions) -> bytes:
+    """Return the manifests. It neither contacts a cluster nor changes a file. Errors: ValueError with the command."""
+    source = os.path.relpath((recipe if recipe.suffix == ".tgz" else recipe.parent).resolve())
+    source = source if source.split(os.sep)[0] in (".", "..") else f"./{source}"  # not a repository or an option
+    if is_chart(recipe):
+        command = _helm_command(recipe, source, helm)
+    else:
+        command = ["kustomize", "build", source] if shutil.which("kustomize") else ["kubectl", "kustomize", source]
+    shown = shlex.join(command)
+    try:
+        done = subprocess.run(
+            command,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            env={**os.environ, "KUBECONFIG": os.devnull, "GIT_TERMINAL_PROMPT": "0", "HELM_DEBUG": "false"},
+            timeout=_RENDER_WITHIN_S,
+            check=False,
+        )
+    except OSError as error:
+        problem = "is not on the PATH" if isinstance(error, FileNotFoundError) else f"cannot run ({error.strerror})"
+        raise ValueError(
+            f"{source} must be rendered, and {command[0]} {problem}; install it, or run `{shown} > rendered.yaml` "
+            "elsewhere and name that file"
+        ) from None
+    except subprocess.TimeoutExpired:
+        raise ValueError(f"`{shown}` did not finish within {_RENDER_WITHIN_S} s") from None
+    if done.returncode:
+        if b"missing in charts/" in done.stderr:
+            raise ValueError(f"the chart lacks its dependencies; run `helm dependency build {shlex.quote(source)}`")
+        for file in (recipe.with_name("values.yaml"), *helm.values):
+            remember(read_settings(file))
+        raise ValueError(f"`{shown}` failed: {_reason(done.stderr, recipe.parent) or f'exit code {done.returncode}'}")
+    return done.stdout
+
+
+def _helm_command(recipe: Path, source: str, helm: HelmOptions) -> list[str]:
+    if missing := [file for file in helm.values if not file.is_file()]:
+        raise ValueError(f"there is no values file {missing[0]}")
+    name = read_settings(recipe).get("name") if recipe.name == CHART else re.sub(r"-v?\d+\.\d.*", "", recipe.stem)
+    default = re.sub(r"[^a-z0-9]+", "-", str(name or "").lower())[:_MAX_RELEASE_CHARS].strip("-") or "release"
+    values = [f"--values={os.path.relpath(file.resolve())}" for file in helm.values]
+    return ["helm", "template", helm.release or default, source, f"--namespace={FRESH_NAMESPACE}", *values]
+
+
+def _reason(errors: bytes, folder: Path) -> str:
+    """Return the tool's message without the objects and values that it quotes: the Secrets are not known yet."""
+
+    def keep_path(quoted: re.Match[str]) -> str:
+        is_path = re.fullmatch(r"[\w./-]+\.(ya?ml|json|tpl)|\.\.?/[\w./-]+", quoted[2])
+        return quoted[0] if is_path or os.path.exists(folder / quoted[2]) else "..."
+
+    text = re.split(r"(?im)^error: ", redact(errors.decode(errors="replace")), maxsplit=1)[-1]
+    text = re.sub(r"(?s)(\S*[\[{]|apiVersion:).*", "...", text.partition("\nUse --debug")[0])
+    return _QUOTED.sub(keep_path, " ".join(text.split()))[:_REASON_CHARS]
