@@ -19,7 +19,7 @@ from swarmproof.running.load_hosts import environment_for
 from swarmproof.running.plan.load_tables import KubernetesTable
 from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.targets.base import Target
-from swarmproof.targets.kubernetes_api import Cluster, Namespace
+from swarmproof.targets.kubernetes_api import Cluster, Namespace, Object
 from swarmproof.targets.runtime.errors import TargetError
 
 #: Every pod has its own values of these.
@@ -39,6 +39,8 @@ class _InCluster(Protocol):
     #: If false, its references are the names of its Services in the cluster.
     needs_local_addresses: bool
     has_remote_workers: bool
+    #: The `imagePullSecrets` for pods in its namespace.
+    pull_secrets: Sequence[Object]
 
 
 class PodWorkers:
@@ -87,7 +89,11 @@ class PodWorkers:
         addresses = (*choose_hosts(self._resolved, targets).values(), *self._defines.hosts)
         names = sorted({name for address in addresses for name in _names_in(address) if not _is_this_machine(name)})
         workers = self._resolved.plan.load.workers
-        return WorkerJob(self._namespace, self._table, workers, self._bundle, names, say=self._printer.say)
+        stacks = (one for one in targets if isinstance(one, _InCluster) and one.namespace.name == self._namespace.name)
+        logins = [secret for stack in stacks for secret in stack.pull_secrets]
+        return WorkerJob(
+            self._namespace, self._table, workers, self._bundle, names, say=self._printer.say, pull_secrets=logins
+        )
 
     def _choose_namespace(self, targets: Sequence[Target]) -> Namespace:
         table, folder = self._table, self._resolved.folder or Path()

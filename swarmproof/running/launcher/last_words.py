@@ -33,8 +33,8 @@ def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
     if missing := _MISSING.fullmatch(raised):
         if image:
             return (
-                f"{where} imports {missing[1]!r}, which the image {image} lacks; install its package in the image, "
-                "or name your own module in `files` of [load.kubernetes]"
+                f"{where} imports {missing[1]!r}, which the image {image} lacks; add its package to the "
+                "requirements.txt of `swarmproof new workers`, or name your own module in `files` of [load.kubernetes]"
             )
         return (
             f"{where} imports {missing[1]!r}, which is not installed here; install the package that has it "

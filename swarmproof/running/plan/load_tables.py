@@ -40,6 +40,26 @@ def _check_memory(text: str) -> str:
     return text
 
 
+def parse_toleration(text: str) -> dict[str, str]:
+    """Return the toleration for a taint as `kubectl taint` spells it. Errors: ValueError."""
+    found = re.fullmatch(r"(?P<key>[\w./-]+)(=(?P<value>[\w.-]*))?(:(?P<effect>(Prefer)?NoSchedule|NoExecute))?", text)
+    if not found:
+        raise ValueError('write a taint as KEY[=VALUE][:EFFECT], such as "pool=load:NoSchedule"')
+    fields = {name: value for name, value in found.groupdict().items() if value is not None}
+    return fields | {"operator": "Equal" if "value" in fields else "Exists"}
+
+
+def _check_taint(value: object) -> object:
+    parse_toleration(value if isinstance(value, str) else "")
+    return value
+
+
+def _check_labels(labels: dict[str, str]) -> dict[str, str]:
+    if reserved := [key for key in labels if key.startswith("swarmproof/")]:
+        raise ValueError(f"the label {reserved[0]} is reserved for swarmproof")
+    return labels
+
+
 Cores = Annotated[
     str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value), AfterValidator(_check_cpu)
 ]
@@ -52,7 +72,7 @@ class KubernetesTable(BaseModel):
     model_config = STRICT
 
     image: str = Field(min_length=1)
-    """An image with the same swarmproof as this machine, and the packages that the locustfile imports."""
+    """An image with the same swarmproof and Locust as this machine. `swarmproof new workers` writes its Dockerfile."""
     context: str | None = Field(None, min_length=1)
     """The context in the kubeconfig. Default: that of the plan's `kubernetes` target, never the current one."""
     namespace: str | None = Field(None, min_length=1)
@@ -71,6 +91,12 @@ class KubernetesTable(BaseModel):
     """Names of this shell's variables that the workers get, besides `env` of `[load]`."""
     node_selector: dict[str, str] = {}
     """Labels of the nodes on which the pods may run."""
+    tolerations: list[Annotated[str, BeforeValidator(_check_taint)]] = []
+    """Taints that the pods tolerate, such as `"pool=load:NoSchedule"`. An omitted value or effect matches any."""
+    labels: Annotated[dict[str, str], AfterValidator(_check_labels)] = {}
+    """Labels of the Job and its pods, such as those that a NetworkPolicy admits."""
+    annotations: dict[str, str] = {}
+    """Annotations of the Job and its pods."""
     pull_with: str | None = None
     """The name of an existing Secret with the login for the image's registry."""
     start_within: Duration = Field(120.0, gt=0)

@@ -40,7 +40,21 @@ def test_flags_equal_the_table_and_reach_the_pods():
     assert pod["containers"][0]["resources"] == resources
 
 
-@pytest.mark.parametrize("flag", ["image", "imag=a", "cpu=0", "cpu=fast", "memory=512", "memory=512m", "context="])
+@pytest.mark.parametrize(
+    "flag",
+    [
+        "image",
+        "imag=a",
+        "cpu=0",
+        "cpu=fast",
+        "memory=512",
+        "memory=512m",
+        "context=",
+        "tolerations=a:Never",
+        "tolerations=",
+        "labels=swarmproof/run=1",
+    ],
+)
 def test_a_wrong_flag_is_refused(flag):
     with pytest.raises(PlanError, match="--kubernetes"):
         override(parse_plan(LOAD, "plan"), Overrides(kubernetes=["image=a", flag]))

@@ -81,6 +81,13 @@ def make_bundle(
     return choice.pack()
 
 
+def imported_packages(locustfile: Path) -> set[str]:
+    """The top-level names that a locustfile and its modules import, except those of these modules. It is not run."""
+    choice = _Choice([_absolute(locustfile)], Path())
+    choice.add_module(_absolute(locustfile))
+    return choice.packages
+
+
 class _Choice:
     def __init__(self, locustfiles: Sequence[Path], folder: Path) -> None:
         self._locustfiles, self._folder, self._cwd = locustfiles, _absolute(folder), Path.cwd()
@@ -95,6 +102,7 @@ class _Choice:
         self._scanned: set[Path] = set()
         self._withheld: dict[Path, str] = {}
         self._variables: set[str] = set()
+        self.packages: set[str] = set()
         #: The folders and patterns that the modules name, each with a folder to which it may be relative.
         self._groups: dict[tuple[Path, str], None] = {}
 
@@ -125,6 +133,7 @@ class _Choice:
         except (OSError, SyntaxError, ValueError):
             return  # a compiled module; or Locust reports it
         self._variables.update(_variables_in(tree))
+        self.packages.update(name for name in _top_level_imports(tree) if not self._is_in_project(name))
         for module in list(self._imported_by(tree, file)):
             self.add_module(module)
         for text in _strings_in(tree):
@@ -171,6 +180,10 @@ class _Choice:
                 f"workers can get at most {MAX_FILES} files and {MAX_BYTES >> 20} MiB, and the largest is {largest}; "
                 "read large data with Feed, whose file stays here, or put it into the image"
             )
+
+    def _is_in_project(self, name: str) -> bool:
+        files = (root / file for root in self._roots for file in (f"{name}.py", f"{name}/__init__.py"))
+        return any(os.path.isfile(file) and not is_installed(file) for file in files)
 
     def _imported_by(self, tree: ast.AST, file: Path) -> Iterator[Path]:
         """Unlike the import of the locustfile, this also finds the imports inside functions."""
@@ -261,6 +274,14 @@ def _why_private(file: Path, inner: Sequence[str]) -> str:
     if _PRIVATE_KEY.search(_head(file)):
         return "a private key"
     return "possibly a secret" if any(map(_SECRET_NAME.search, (*inner, *linked))) else ""
+
+
+def _top_level_imports(tree: ast.AST) -> Iterator[str]:
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from (alias.name.partition(".")[0] for alias in node.names)
+        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
+            yield node.module.partition(".")[0]
 
 
 def _name_of(node: ast.AST) -> str:

@@ -15,7 +15,7 @@ from swarmproof.running.launcher.pods.gateway import Gateway
 from swarmproof.running.launcher.pods.manifest import CONTAINER, PERMISSIONS, job_manifest
 from swarmproof.running.launcher.pods.session import Session, agent_command
 from swarmproof.running.plan.load_tables import KubernetesTable
-from swarmproof.targets.kubernetes_api import ApiError, Namespace, labels, registration
+from swarmproof.targets.kubernetes_api import ApiError, Namespace, Object, labels, registration
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 
 #: The Job's deadline, beyond the start and the run time. The final reads need its pods too.
@@ -30,7 +30,7 @@ _POLL_S: Final = 0.05
 _EVENTS_EVERY_S: Final = 2.0
 #: How many pods are connected to, or get their files, at once.
 _AT_ONCE: Final = 16
-_REBUILD: Final = "build the image from the same swarmproof as runs here, with a new tag"
+_REBUILD: Final = "`swarmproof new workers` writes a Dockerfile that matches this machine; build it with a new tag"
 
 
 def check_permissions(namespace: Namespace) -> None:
@@ -38,7 +38,7 @@ def check_permissions(namespace: Namespace) -> None:
     if missing := namespace.missing_permissions((*PERMISSIONS, *registration.PERMISSIONS)):
         raise TargetError(
             f"the context {namespace.context!r} may not {', '.join(map(str, missing))} in the namespace "
-            f"{namespace.name}; the workers need the Role in deploy/kubernetes/fleet-role.yaml"
+            f"{namespace.name}; the workers need fleet-role.yaml, which `swarmproof new workers` writes"
         )
 
 
@@ -54,8 +54,9 @@ class WorkerJob:
         loaded_names: Sequence[str],
         *,
         say: Callable[[str], None],
+        pull_secrets: Sequence[Object] = (),
     ) -> None:
-        self.table, self.bundle = table, bundle
+        self.table, self.bundle, self._pull_secrets = table, bundle, pull_secrets
         #: The host names that the users load, which must mean the same to the master as to the pods.
         self.loaded_names = loaded_names
         self.sessions: list[Session] = []
@@ -81,9 +82,10 @@ class WorkerJob:
             self._registration = registration.Registration(namespace, self._run)
         except ApiError as error:
             raise TargetNotStarted(f"cannot use the namespace {namespace.name}: {error.detail}") from error
+        job = job_manifest(self.name, self._run, table, self._workers, lifetime_s, pull_secrets=self._pull_secrets)
         self._may_exist = True
         try:
-            namespace.create("jobs", job_manifest(self.name, self._run, table, self._workers, lifetime_s))
+            namespace.create("jobs", job)
         except ApiError as error:
             self._may_exist = error.status >= 500
             raise TargetNotStarted(f"cannot create the workers' Job: {error.detail}") from error
@@ -159,7 +161,8 @@ class WorkerJob:
     def _fail(self, message: str, subject: str) -> NoReturn:
         events = status.warnings_about(self._namespace, subject)
         new = [event for event in events if event.partition(": ")[2] not in message]
-        raise TargetNotStarted(message + (f"; events: {' | '.join(new)}" if new else ""))
+        message += f"; events: {' | '.join(new)}" if new else ""
+        raise TargetNotStarted("; ".join(filter(None, (message, status.remedy_for(message)))))
 
     def _connect(self, pod: str) -> Session:
         session = Session(pod, self._namespace.execute(pod, CONTAINER, agent_command()))

@@ -1,14 +1,15 @@
-"""The Job of the workers, and the permissions that it takes. It contains nothing of the plan but the image's name."""
+"""The Job of the workers, and the permissions that it takes. Of the plan, it has only `[load.kubernetes]`."""
 
 import math
+from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.running.launcher.pods.agent import MAIN_SOCKET, SCRATCH
-from swarmproof.running.plan.load_tables import KubernetesTable
+from swarmproof.running.plan.load_tables import KubernetesTable, parse_toleration
 from swarmproof.targets.kubernetes_api import Object, Permission, labels
 
 CONTAINER: Final = "worker"
-#: As in deploy/kubernetes/fleet-role.yaml. Servers before 1.35 ask for `get` when an exec uses a WebSocket.
+#: As in fleet-role.yaml. Servers before 1.35 ask for `get` when an exec uses a WebSocket.
 PERMISSIONS: Final = (
     Permission("create", "jobs"),
     Permission("delete", "jobs"),
@@ -21,7 +22,9 @@ PERMISSIONS: Final = (
 #: Kubernetes removes a finished Job after this time, if the supervisor has not.
 REMOVED_AFTER_S: Final = 10
 #: The user of the Dockerfile's image. Kubernetes needs a number to verify that it is not root.
-_USER: Final = 10001
+USER: Final = 10001
+#: Nothing sets this condition, so a Service that selects the plan's labels sends no requests to the workers.
+_NEVER_READY: Final = {"conditionType": "swarmproof/never-ready"}
 
 # The container's main process. It ends when no agent arrives in time, when the agent ends, or on SIGTERM, which process
 # 1 would otherwise ignore. A worker must not stop in order then, or its absence would go unnoticed.
@@ -41,9 +44,11 @@ sys.exit(agent.recv(1) != bytes(1))
 """
 
 
-def job_manifest(name: str, run: str, table: KubernetesTable, workers: int, deadline_s: float) -> Object:
+def job_manifest(
+    name: str, run: str, table: KubernetesTable, workers: int, deadline_s: float, *, pull_secrets: Sequence[Object] = ()
+) -> Object:
     """The Job, which Kubernetes ends after `deadline_s` in any case. Its pods meet the `restricted` security level."""
-    marks = {labels.RUN: run, labels.ROLE: "worker"}
+    metadata = {"labels": table.labels | {labels.RUN: run, labels.ROLE: "worker"}, "annotations": table.annotations}
     container = {
         "name": CONTAINER,
         "image": table.image,
@@ -67,11 +72,13 @@ def job_manifest(name: str, run: str, table: KubernetesTable, workers: int, dead
         "enableServiceLinks": False,
         "terminationGracePeriodSeconds": 2,
         "nodeSelector": table.node_selector,
-        "imagePullSecrets": [{"name": table.pull_with}] if table.pull_with else [],
+        "imagePullSecrets": [{"name": table.pull_with}] if table.pull_with else list(pull_secrets),
+        "tolerations": [parse_toleration(taint) for taint in table.tolerations],
+        "readinessGates": [_NEVER_READY] if table.labels else [],
         "securityContext": {
             "runAsNonRoot": True,
-            "runAsUser": _USER,
-            "runAsGroup": _USER,
+            "runAsUser": USER,
+            "runAsGroup": USER,
             "seccompProfile": {"type": "RuntimeDefault"},
         },
         "containers": [container],
@@ -80,7 +87,7 @@ def job_manifest(name: str, run: str, table: KubernetesTable, workers: int, dead
     return {
         "apiVersion": "batch/v1",
         "kind": "Job",
-        "metadata": {"name": name, "labels": marks},
+        "metadata": {"name": name, **metadata},
         "spec": {
             "completions": workers,
             "parallelism": workers,
@@ -89,6 +96,6 @@ def job_manifest(name: str, run: str, table: KubernetesTable, workers: int, dead
             "backoffLimitPerIndex": 0,
             "activeDeadlineSeconds": math.ceil(deadline_s),
             "ttlSecondsAfterFinished": REMOVED_AFTER_S,
-            "template": {"metadata": {"labels": marks}, "spec": pod},
+            "template": {"metadata": metadata, "spec": pod},
         },
     }

@@ -1,5 +1,6 @@
 """What Kubernetes says about the workers' pods: why one has not started, and why one has ended."""
 
+import re
 import threading
 from collections.abc import Sequence
 from contextlib import suppress
@@ -14,6 +15,15 @@ from swarmproof.targets.runtime.errors import TargetError
 _HOPELESS: Final = frozenset(
     {"ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError", "CreateContainerError"}
 )
+#: Kubernetes gives these causes only as text.
+_REMEDIES: Final = {
+    r"must specify[^|]*limits\.cpu|cpu[^|]*[Nn]o limit is specified": "set `cpu_limit` in [load.kubernetes]",
+    r"exceeded quota": "use fewer workers, or lower `cpu`, `cpu_limit` or `memory` in [load.kubernetes]",
+    r"usage per (Container|Pod) is|equal to cpu limit": "adjust `cpu`, `cpu_limit` or `memory` in [load.kubernetes]",
+    r"untolerated taint": "to use tainted nodes, set `tolerations` in [load.kubernetes]",
+    r"exec format error|no match for platform": "build the image with the nodes' --platform",
+    r"ErrImagePull|ImagePullBackOff": "a private registry needs a Secret, named as `pull_with` in [load.kubernetes]",
+}
 _RETRY_S: Final = 1.0
 _WATCH_FOR_S: Final = 300
 _EVENTS_SHOWN: Final = 3
@@ -101,6 +111,11 @@ def why_waiting(pod: Object) -> str:
     if unscheduled := _condition(pod, "PodScheduled", "False"):
         return f"cannot be scheduled ({_explained(unscheduled)})"
     return f"is waiting ({_explained(_state(pod, 'waiting')) or 'Pending'})"
+
+
+def remedy_for(message: str) -> str:
+    """What the user can change if a pod does not start for this reason; "" if that is not known."""
+    return next((remedy for pattern, remedy in _REMEDIES.items() if re.search(pattern, message)), "")
 
 
 def warnings_about(namespace: Namespace, name: str) -> Sequence[str]:
