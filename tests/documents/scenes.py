@@ -244,6 +244,7 @@ SCENES = {
     "fleets": Scene(
         "docs/guides/fleets.md",
         (
+            Step("swarmproof new workers", says=("docker build --platform",)),
             ENVELOPE,
             Step(
                 "locust -f locustfiles/envelope.py --master --enable-rebalancing --expect-workers 1 --headless "

@@ -1,4 +1,4 @@
-"""`swarmproof new protocol`, `new store`, `new cluster`, `new plan` and `new api`."""
+"""`swarmproof new protocol`, `new store`, `new cluster`, `new plan`, `new workers` and `new api`."""
 
 import shlex
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ _RUN_TESTS = "the tests: pip install pytest && pytest"
 
 @app.callback()
 def new() -> None:
-    """Generate starter files for a custom protocol, a custom store, a cluster, a plan, or a REST API."""
+    """Generate starter files for a custom protocol, a custom store, a cluster, a plan, workers, or a REST API."""
 
 
 @app.command()
@@ -62,10 +62,37 @@ def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hi
 
 
 @app.command()
+def workers(
+    locustfile: Annotated[
+        Path | None,
+        typer.Argument(metavar="[FILE]", help="The image gets the packages that it imports; by default locustfile.py."),
+    ] = None,
+    directory: Annotated[Path, typer.Option("--directory", "-d", metavar="DIR", help="A new folder.")] = Path(
+        "workers"
+    ),
+) -> None:
+    """Generate a Dockerfile for workers in Kubernetes that matches this installation, and the Roles that runs need.
+
+    Example: `swarmproof new workers`
+    """
+    from swarmproof.commands.new.kubernetes.workers import write_workers
+    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE
+
+    usual = Path(USUAL_LOCUSTFILE)
+    written = write_workers(directory, locustfile or (usual if usual.is_file() else None))
+    typer.echo(written.instructions)
+    for warning in written.warnings:
+        typer.echo(f"warning: {warning}", err=True)
+
+
+@app.command()
 def plan(
     locustfile: Annotated[
         Path | None,
-        typer.Argument(metavar="[FILE]", help="A locustfile, a compose file or manifests; by default those here."),
+        typer.Argument(
+            metavar="[FILE]",
+            help="A locustfile, a compose file, manifests, a chart or a kustomization; by default those here.",
+        ),
     ] = None,
     command: Annotated[
         str | None, typer.Option("--command", "-c", metavar="COMMAND", help="The command that starts the server.")
@@ -77,18 +104,34 @@ def plan(
     output: Annotated[
         Path, typer.Option("--output", "-o", metavar="FILE", help="The plan file; it is never overwritten.")
     ] = Path("plan.toml"),
+    *,
+    manifests: Annotated[
+        list[Path] | None,
+        typer.Option("--manifests", metavar="PATH", help="Manifests, a chart or a kustomization; can be repeated."),
+    ] = None,
+    values: Annotated[
+        list[Path] | None, typer.Option("--values", metavar="FILE", help="Values for a chart; can be repeated.")
+    ] = None,
+    context: Annotated[
+        str | None, typer.Option("--context", metavar="NAME", help="The Kubernetes context that the plan uses.")
+    ] = None,
 ) -> None:
     """Generate a plan for a locustfile that starts the server, kills it once, and checks its recovery.
 
     Without --command, a compose file in this folder or beside the locustfile provides the services.
-    Without that and --host, Kubernetes manifests in this folder or up to two levels below it do.
+    Without that and --host, Kubernetes manifests, a chart or a kustomization in or below this folder do.
 
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
+    from swarmproof.commands.new.kubernetes import plan as kubernetes
     from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, warning_for, write_plan
 
-    writers = (_write_kubernetes_plan, _write_compose_plan)
-    if not any(write(locustfile, command, host, output) for write in writers):
+    options = kubernetes.Options(manifests or (), values or (), context or "")
+    if draft := kubernetes.draft(locustfile, options, output, has_server=bool(command or host)):
+        _write_draft(draft.texts, output, draft.summary, draft.warnings)
+        if not context:
+            typer.echo(f"first: fill in `context` in {output}")
+    elif not _write_compose_plan(locustfile, command, host, output):
         write_plan(locustfile or Path(USUAL_LOCUSTFILE), command, host, output)
         if command is None:
             typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
@@ -140,37 +183,19 @@ def api(
     write_api(description, host=host, command=command, headers=headers, skip=skipped, folder=directory, is_allowed=yes)
 
 
-def _write_kubernetes_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
-    """False if no manifests apply. Unless they are named, a compose file and a running server come first."""
-    from swarmproof.commands.new import compose, kubernetes
+def _write_draft(texts: dict[Path, str], output: Path, summary: str, warnings: Sequence[str]) -> None:
     from swarmproof.commands.new.plan import write_new
-    from swarmproof.commands.new.protocol import NewFilesError
 
-    source: Path | None
-    if given and (kubernetes.has_workload(given) or (given.is_dir() and kubernetes.find_manifests(given))):
-        if command or host:
-            raise NewFilesError(f"{given} defines the services and their addresses; omit --command and --host")
-        source, given = kubernetes.find_manifests(given) if given.is_dir() else given, None
-    elif command or host or compose.find_file((given or output).parent, Path()):
-        return False
-    else:
-        source = (
-            None if given and not (given.suffix == ".py" and given.is_file()) else kubernetes.find_manifests(Path())
-        )
-    if source is None:
-        return False
-    for path, text in kubernetes.texts_for(source, given, output).items():
+    for path, text in texts.items():
         write_new(path, text)
-        what = "applies the Kubernetes manifests to a fresh namespace, and deletes a pod under load"
-        typer.echo(f"{path}: {what if path == output else 'requests /; add your own requests'}")
-    typer.echo(f"first: fill in `context` in {output}, and check that `host` names the right Service")
-    return True
+        typer.echo(f"{path}: {summary if path == output else 'requests /; add your own requests'}")
+    for warning in warnings:
+        typer.echo(f"warning: {warning}", err=True)
 
 
 def _write_compose_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
     """False if no compose file applies. A locustfile still gets its plan if the one beside it cannot be used."""
     from swarmproof.commands.new import compose
-    from swarmproof.commands.new.plan import write_new
     from swarmproof.commands.new.protocol import NewFilesError
 
     file: Path | None
@@ -189,10 +214,5 @@ def _write_compose_plan(given: Path | None, command: str | None, host: str | Non
             raise
         typer.echo(f"the compose file is not used: {error}", err=True)
         return False
-    for path, text in texts.items():
-        write_new(path, text)
-        what = f"starts a copy of {file}, kills a service under load, and checks the result"
-        typer.echo(f"{path}: {what if path == output else 'requests /; add your own requests'}")
-    for note in notes:
-        typer.echo(f"warning: {note}", err=True)
+    _write_draft(texts, output, f"starts a copy of {file}, kills a service under load, and checks the result", notes)
     return True

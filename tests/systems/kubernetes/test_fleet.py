@@ -195,6 +195,30 @@ def test_two_pods_run_a_project_and_the_counts_equal_the_servers_log(fleet, shop
     assert not objects("leases", fleet.namespace)
 
 
+def test_the_written_role_suffices_and_the_pods_get_their_settings(fleet, shop, tmp_path):
+    assert swarmproof("new", "workers", directory=tmp_path).returncode == 0
+    config = restricted_kubeconfig(tmp_path / "written", fleet.namespace, tmp_path / "workers/roles/fleet-role.yaml")
+    apply(manifests("")["items"][1], fleet.namespace)  # a Service that selects the label
+    taints = ["pool=load:NoSchedule", "spot"]
+    fleet.plan(tmp_path, PLAIN, shop.host, 'run_time = "4s"', kubeconfig=str(config), tolerations=taints, pull_with="x")
+    flags = ("--workers=1", "--kubernetes=labels=app=web", "--kubernetes=annotations=example.test/note=a=b")
+    before = len(shop.log("/page"))
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(swarmproof, "run", "plan.toml", *flags, directory=tmp_path, timeout_s=200)
+        wait_until(lambda: running.done() or len(shop.log("/page")) > before, "the load", **SLOWLY)
+        seen = objects("pods,endpointslices", fleet.namespace)
+    done = running.result()
+    assert done.returncode == 0, done.stdout + done.stderr
+    pod, *slices = seen
+    assert (pod["metadata"]["labels"]["app"], pod["metadata"]["annotations"]["example.test/note"]) == ("web", "a=b")
+    assert pod["spec"]["imagePullSecrets"] == [{"name": "x"}]
+    assert pod["spec"]["tolerations"][:2] == [
+        {"key": "pool", "operator": "Equal", "value": "load", "effect": "NoSchedule"},
+        {"key": "spot", "operator": "Exists"},
+    ]
+    assert [endpoint["conditions"]["ready"] for one in slices for endpoint in one["endpoints"] or ()] == [False]
+
+
 def test_lost_writes_are_found_and_repeat_uses_the_fleet(fleet, shop, tmp_path, monkeypatch):
     monkeypatch.setenv("REGION", "north")
     write_project(fleet, tmp_path, shop.host, "/lossy/orders")
@@ -276,11 +300,12 @@ def test_a_fleet_that_cannot_start_is_refused_with_the_reason(fleet, shop, image
     layers = [images.python_layer(), images.packages_layer("*")]
     stale = images.copy_layer({f"{images.PYTHONPATH.partition('=')[2]}/swarmproof/__init__.py": other})
     with new_namespace() as full:
-        kubectl("create", "quota", "none", "--hard=pods=0", namespace=full)
+        kubectl("create", "quota", "none", "--hard=pods=0,limits.cpu=1", namespace=full)
         cases = {
             "ErrImage|ImagePullBackOff": (PLAIN, {"image": "localhost:1/absent:1"}),
             "Insufficient cpu": (PLAIN, {"cpu": 500, "start_within": "20s"}),
-            "exceeded quota": (PLAIN, {"namespace": full, "kubeconfig": "/run/k/config"}),
+            "exceeded quota": (PLAIN, {"namespace": full, "kubeconfig": "/run/k/config", "cpu_limit": 1}),
+            "set `cpu_limit`": (PLAIN, {"namespace": full, "kubeconfig": "/run/k/config"}),
             "may not create jobs": (PLAIN, {"namespace": full}),
             "has no swarmproof": (PLAIN, {"image": python_image}),
             "another build": (
@@ -303,15 +328,28 @@ def test_a_fleet_that_cannot_start_is_refused_with_the_reason(fleet, shop, image
     fleet.await_empty()
 
 
-def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(image, python_image, tmp_path):
+def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(
+    image, python_image, namespace, tmp_path
+):
+    login = ("--docker-server=localhost:1", "--docker-username=me", f"--docker-password={TOKEN}")
+    kubectl("create", "secret", "docker-registry", namespace, *login, namespace=namespace)
     (tmp_path / "locustfile.py").write_text(PLAIN)
     (tmp_path / "web.json").write_text(json.dumps(manifests(python_image)))
     (tmp_path / "plan.toml").write_text(
         f'[[target]]\nkind = "kubernetes"\ncontext = "{CONTEXT}"\nmanifests = ["web.json"]\n'
-        '[load]\nlocustfile = "locustfile.py"\nhost = "http://{web:80}"\nusers = 2\nrun_time = "25s"\n'
+        f'pull_secrets = ["{namespace}/{namespace}"]\n'
+        '[load]\nlocustfile = "locustfile.py"\nhost = "http://{web:80}"\nusers = 2\n'
     )
     options = ("--workers=1", f"--kubernetes=image={image}", "--kubernetes=cpu=2m", "--fault=term web @2s")
-    done = swarmproof("run", "plan.toml", *options, directory=tmp_path, timeout_s=250)
+
+    def has_pull_secret() -> bool:
+        pods = objects("pods", "", "--all-namespaces", "--selector=swarmproof/role=worker")
+        return any(pod["spec"].get("imagePullSecrets") == [{"name": namespace}] for pod in pods)
+
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(swarmproof, "run", "plan.toml", *options, directory=tmp_path, timeout_s=250)
+        wait_until(has_pull_secret, "a worker with the target's pull Secret", **SLOWLY)
+    done = running.result()
     assert done.returncode == 0, done.stdout + done.stderr
     load = stored(tmp_path, "run.json")["load"]
     assert load["host"].startswith("http://web.swarmproof-")

@@ -1,0 +1,1 @@
+"""`swarmproof new plan` for manifests, charts and kustomizations, and `swarmproof new workers`."""
