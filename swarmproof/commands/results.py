@@ -7,6 +7,7 @@ import typer
 
 from swarmproof.commands.options import Details, Markdown, Quiet, say
 from swarmproof.core.details import ask_for_details
+from swarmproof.running.api.startup import import_quickly
 
 
 def check(
@@ -37,6 +38,7 @@ def check(
 
     Example: `swarmproof check runs/latest`, `swarmproof check history.jsonl --claims sequential`
     """
+    import_quickly("swarmproof.report.outcome")
     from swarmproof.judge.claims import known_claims
     from swarmproof.report.outcome import check_path
     from swarmproof.report.text.printer import Printer

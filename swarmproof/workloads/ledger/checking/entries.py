@@ -6,8 +6,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools, Ints
@@ -109,12 +111,12 @@ class Entries:
         entry, call_ns = numbers[np.append(rows, owners)], column(writes.call_ns, "call_ns")
         kinds = column(bytearray([STEP_KINDS.index(WRITE)]) * written, "kind")
         order = np.lexsort((np.where(kinds == STEP_KINDS.index(WRITE), -LARGEST, call_ns), entry))
-        values = chain(map(writes.field_values.get, rows.tolist()), steps.values)
         #: By step.
         self.entry, self.call_ns, self._kinds = entry[order], call_ns[order], kinds[order]
         self.return_ns = column(writes.return_ns, "return_ns")[order]
         self.outcomes = column(writes.outcomes, "outcome")[order]
-        self.values = np.fromiter(values, object, len(order))[order]
+        # Every pass over all the strings costs time, so they are not sorted. The places of the writes are negative.
+        self._values = np.fromiter(chain(steps.values, map(writes.field_values.get, rows.tolist())), object, len(order))
         self._places = order - len(rows)
         #: The steps of entry n are those from `starts[n]` to before `starts[n + 1]`.
         self.starts = np.searchsorted(self.entry, np.arange(len(self) + 1))
@@ -129,6 +131,9 @@ class Entries:
 
     def __iter__(self) -> Iterator[Entry]:
         return map(self.__getitem__, range(len(self)))
+
+    def values_at(self, steps: Ints | slice) -> NDArray[Any]:
+        return self._values[self._places[steps]]
 
     def edits(self, chosen: Bools) -> list[Step]:
         """Return the marked steps, which must not be writes, in the order of the records."""

@@ -49,13 +49,12 @@ class EntryAudit:
         #: The number of absent entries that an indeterminate deletion excuses.
         self.maybe_deleted = 0
         exists, self._finals = self._final_state()
-        #: By step. Like `_finals`, it loses the values of reads that may not show their entry.
-        self._values = entries.values.copy()
-        self._values[entries.of_kind(SAW) & self._is_follower] = None
+        #: Marks the reads that may not show their entry. In `_finals`, such a value becomes None.
+        self._ignored = entries.of_kind(SAW) & self._is_follower
         found: list[Finding] = []
         for number in np.flatnonzero(self._has_unclear_existence(exists)).tolist():
             found += self._check_existence(number, bool(exists[number]))
-        self.values = ValueCheck(entries, self._values, self._finals, self._final, self._within_ns)
+        self.values = ValueCheck(entries, self._ignored, self._finals, self._final, self._within_ns)
         found += self._proved(self.values.findings)
         stale = {finding.key for finding in found if finding.kind == STALE_READS}
         self._shown_at = {key: self._last_reads(number) for number, key in enumerate(entries.keys) if key in stale}
@@ -83,7 +82,7 @@ class EntryAudit:
         deletions, reads = entries.deletions(), np.flatnonzero(entries.of_kind(SAW))
         deleted_ns = np.full(len(entries), LARGEST)
         np.minimum.at(deleted_ns, entries.entry[deletions], entries.call_ns[deletions])
-        is_odd = (entries.values[reads] == _NULL) | (entries.return_ns[reads] >= deleted_ns[entries.entry[reads]])
+        is_odd = (entries.values_at(reads) == _NULL) | (entries.return_ns[reads] >= deleted_ns[entries.entry[reads]])
         is_deleted = entries.having(entries.acknowledged(DELETE)) & (entries.rows >= 0)
         return np.where(exists, deleted_ns < LARGEST, ~is_deleted) | entries.having(reads[is_odd])
 
@@ -152,11 +151,11 @@ class EntryAudit:
             began_ns = read.call_ns - self._within_ns
             may_be_deleted = bool(deletions) and deletions[0].call_ns <= read.return_ns
             if read.values == absence:
-                self._values[place] = None
+                self._ignored[place] = True
                 if existed and write.return_ns < began_ns and not may_be_deleted:
                     yield Finding(STALE_READS, entry.key, entry.row, write, read)
             elif may_be_deleted and ((server_id and self._id_uses[server_id] > 1) or _is_foreign(read.values, written)):
-                self._values[place] = None  # it may show another entry under the same id
+                self._ignored[place] = True  # it may show another entry under the same id
             elif deletion and not exists and deletion.return_ns < began_ns:
                 yield Finding(STALE_READS, entry.key, entry.row, deletion, read)
 

@@ -88,12 +88,12 @@ def _effect_times(edits: Sequence[Use], reads: Sequence[Use]) -> dict[str, tuple
 
 
 class ValueCheck:
-    """`values` has those to compare for each step of `entries`, and `finals` those of the final read for each entry."""
+    """`ignored` marks the steps of `entries` that are not compared. `finals` has the final value of each entry."""
 
     def __init__(
-        self, entries: Entries, values: NDArray[Any], finals: Sequence[Values | None], final: Step, within_ns: int
+        self, entries: Entries, ignored: Bools, finals: Sequence[Values | None], final: Step, within_ns: int
     ) -> None:
-        self._entries, self._values, self._finals = entries, values, finals
+        self._entries, self._ignored, self._finals = entries, ignored, finals
         self._final, self._within_ns = final, within_ns
         self.findings: list[Finding] = []
         #: The fields of which a final read, or a user's read, showed a value that had been written.
@@ -112,7 +112,7 @@ class ValueCheck:
     def reads_of(self, entry: Entry, number: int) -> list[tuple[Step, Values | None]]:
         """Return its reads with the values to compare. The final one is last."""
         steps = enumerate(entry.steps, self._entries.starts.item(number))
-        reads = [(step, self._values[place]) for place, step in steps if step.kind == SAW]
+        reads = [(step, None if self._ignored[place] else step.values) for place, step in steps if step.kind == SAW]
         return [*reads, (self._final, self._finals[number])]
 
     def _judge(self, number: int, names: Sequence[str]) -> None:
@@ -129,7 +129,9 @@ class ValueCheck:
         entries, size = self._entries, end - first
         span = slice(entries.starts[first], entries.starts[end])
         finals = np.fromiter(self._finals[first:end], object, size)
-        names, step, name, digest = field_columns(np.append(self._values[span], finals))
+        values = entries.values_at(span)
+        values[self._ignored[span]] = None
+        names, step, name, digest = field_columns(np.append(values, finals))
         if not names:
             return {}
         # From here on, a row is one field of one step, and the rows are sorted by register and time.
@@ -137,8 +139,8 @@ class ValueCheck:
         order = np.argsort(entry * len(names) + name, kind="stable")
         step, name, digest, entry = step[order], name[order], digest[order], entry[order]
 
-        def column(of_steps: NDArray[Any], of_final: object) -> NDArray[Any]:
-            return np.append(of_steps[span], np.full(size, of_final))[step]
+        def column(of_steps: NDArray[Any], of_final: Any) -> NDArray[Any]:
+            return np.append(of_steps[span], of_final).take(step, mode="clip")
 
         register, starts = _groups(entry * len(names) + name)
         is_read, is_final = column(self._is_read, True), step >= span.stop - span.start
@@ -152,8 +154,14 @@ class ValueCheck:
         def shows(edit: Ints) -> Bools:  # a write comes first here even if it began later
             return np.asarray(is_read & (edit >= start) & (digest[edit] == digest) & (call_ns[edit] >= call_ns[start]))
 
-        is_current = shows(latest) | (shows(previous) & (return_ns[latest] >= call_ns))
-        is_written, shown_ns = _maxima(digest + register, ~is_read, np.where(is_read, return_ns, -LARGEST))
+        value = _numbered(digest + register)
+        first_ns, last_ns = np.full(len(step), LARGEST), np.full(len(step), -LARGEST)
+        np.minimum.at(first_ns, value[is_read], return_ns[is_read])
+        np.maximum.at(last_ns, value[is_read], return_ns[is_read])
+        is_written, shown_ns = np.bincount(value, ~is_read)[value] > 0, last_ns[value]
+        # Two changes that overlap may take effect in either order, unless a read has shown the first one before.
+        is_raced = (previous > start) & (np.minimum(return_ns[previous], first_ns[value]) >= call_ns[latest])
+        is_current = shows(latest) | (shows(previous) & (is_raced | (return_ns[latest] >= call_ns)))
         for kind, rows in ((READ, is_written & is_final), (SAW, is_written & is_read & ~is_final)):
             self.matched[kind].update(names[number] for number in _distinct(name[rows]))
         self.compared += len(edited := finals[_distinct(entry[~is_read])].tolist()) - edited.count(None)
@@ -179,14 +187,11 @@ def _groups(keys: Ints) -> tuple[Ints, Ints]:
     return np.cumsum(is_first) - 1, np.flatnonzero(is_first)
 
 
-def _maxima(keys: Ints, *columns: NDArray[Any]) -> list[NDArray[Any]]:
-    """Return, for each row of each column, the maximum among the rows with its key."""
-    order, group = np.argsort(keys), np.empty_like(keys)
-    group[order], starts = _groups(keys[order])
-    maxima = [column[order[starts]].astype(np.int64) for column in columns]
-    for result, column in zip(maxima, columns, strict=True):
-        np.maximum.at(result, group, column.astype(np.int64))  # `reduceat` is slow for groups of two or three
-    return [result.astype(column.dtype)[group] for result, column in zip(maxima, columns, strict=True)]
+def _numbered(keys: Ints) -> Ints:
+    """Give equal keys the same small number."""
+    order, numbers = np.argsort(keys), np.empty_like(keys)
+    numbers[order] = _groups(keys[order])[0]
+    return numbers
 
 
 def _distinct(indexes: Ints) -> Ints:
