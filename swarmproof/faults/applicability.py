@@ -127,6 +127,11 @@ def _check_network(spec: FaultSpec, victims: Sequence[Victim]) -> None:
             hint = f"they can be for the kinds {', '.join(systems.kinds_with(systems.PACKETS))}"
             hint = NAMESPACES_HINT if systems.NAMESPACES in victim.offers else hint
             raise FaultMistake(f"{spec.what}: the packets of {name} cannot be impaired; {hint}")
+        if has_own_network(victim.offers) and split_http(spec.toxics)[0] is not None:
+            raise FaultMistake(
+                f"{spec.what}: HTTP errors cannot be injected into containers or pods; to make the calls to {name} "
+                "fail, use `reject` or `kill`, and to make them time out, `partition`, `pause` or `link` with latency"
+            )
         if has_own_network(victim.offers) and (needs_proxy(spec) or spec.links == CLIENT_LINKS):
             raise FaultMistake(
                 f"{spec.what}: {name} supports network faults only between its services: "

@@ -132,7 +132,7 @@ def find_member(targets: Sequence[Target], text: str) -> Member:
 def candidates(targets: Sequence[Target], text: str) -> list[Member]:
     """The process that `text` names, or else all among which it selects. Errors: NoSuchTarget."""
     places, node = resolve([_service(target) for target in targets], text)
-    return [member for place in places for member in targets[place].selectable_members if node in (None, member.name)]
+    return [member for place in places for member in targets[place].select_members(node)]
 
 
 def check_target(targets: Sequence[Target], text: str) -> None:

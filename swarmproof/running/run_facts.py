@@ -29,7 +29,7 @@ from swarmproof.records.run.run_info import (
 from swarmproof.running.plan.redacted import text_without_secrets
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.services import start_time_s
-from swarmproof.targets.base import Target
+from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.stores.advice import open_advice
@@ -96,9 +96,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
             packet_network=target.packet_network is not None,
             depends_on=list(graph.dependencies.get(target.name, ())),
             in_load_env=target.name in in_load_env,
-            members=[
-                MemberInfo(name=one.name, command=one.process.command, pid=one.process.pid) for one in target.members
-            ],
+            members=list(map(_describe_member, target.members)),
         )
         | _words_and_advice(target, plan)
         | _published(target)
@@ -113,7 +111,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
 def targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -> list[TargetInfo]:
     """Return the descriptions from the start, with the addresses that have since led to each, or to other pods too."""
     return [
-        info | _entrances(target, info.entrances or ()) | _shared(target)
+        info | _scaled(info, target) | _entrances(target, info.entrances or ()) | _shared(target)
         for info, target in zip(described, targets, strict=True)
     ]
 
@@ -121,6 +119,24 @@ def targets_at_end(described: Sequence[TargetInfo], targets: Sequence[Target]) -
 def _entrances(target: Target, earlier: Sequence[str] = ()) -> TargetInfo:
     current = target.load_entrances()
     return TargetInfo() if current is None else TargetInfo(entrances=list(dict.fromkeys([*earlier, *current])))
+
+
+def _describe_member(member: Member) -> MemberInfo:
+    return MemberInfo(name=member.name, command=member.process.command, pid=member.process.pid)
+
+
+def _scaled(at_start: TargetInfo, target: Target) -> TargetInfo:
+    """The members of a target whose scale has changed, including the added ones."""
+    if not any(member.scaled_ns for member in target.members):
+        return TargetInfo()
+    known = {member.name: member for member in at_start.members}
+    return TargetInfo(
+        members=[
+            known.get(member.name, _describe_member(member)) | MemberInfo(scaled_ns=member.scaled_ns)
+            for member in target.members
+            if member.process.starts
+        ]
+    )
 
 
 def _shared(target: Target) -> TargetInfo:

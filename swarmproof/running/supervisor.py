@@ -96,7 +96,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.is_exporting = False
         # Creates the run directory for a further test in the web UI; None without the web UI.
         self.next_run: Callable[[], RunDirectory] | None = None
-        self.sampler = Sampler(lambda: bool(self.progress), say)
+        self.sampler = Sampler(lambda: bool(self.progress), say, self._nodes)
         self._records = run
         self._seed = seed
         self._records_lock = threading.Lock()
@@ -167,7 +167,10 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._start_sampler()
 
     def _start_sampler(self) -> None:
-        self.sampler.start(self._records, [member.process for target in self.targets for member in target.members])
+        self.sampler.start(self._records, self._nodes())
+
+    def _nodes(self) -> list[Node]:
+        return [member.process for target in self.targets for member in target.members]
 
     def __exit__(self, *_: object) -> None:
         self.close()

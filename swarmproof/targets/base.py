@@ -108,6 +108,8 @@ class Member(ABC):
     clock: NodeClock | None = None
     #: Its host and port, if the server that listens there may be a process other than its own.
     endpoint: tuple[str, int] | None = None
+    #: See `MemberInfo.scaled_ns`.
+    scaled_ns: Sequence[int] = ()
 
     @property
     def pid(self) -> int | None:
@@ -232,6 +234,10 @@ class Target(ABC):
     def selectable_members(self) -> Sequence[Member]:
         """What faults can select: its members, or the far end of the links to an external service."""
         return self.members
+
+    def select_members(self, name: str | None) -> Sequence[Member]:
+        """What a fault on the member with this name hits now. None selects the whole target."""
+        return [member for member in self.selectable_members if name in (None, member.name)]
 
     @abstractmethod
     def start(self) -> None:

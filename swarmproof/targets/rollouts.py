@@ -131,6 +131,9 @@ class ByRestart(Rollout):
 
 
 class ByController(Rollout):
+    #: When the request that `begin` last made was sent. A busy controller may have put it off.
+    requested_ns = 0
+
     @abstractmethod
     def begin(self, *, is_new: bool) -> str:
         """Ask for the new version, or for the one before it. Returns the evidence that the request was accepted."""

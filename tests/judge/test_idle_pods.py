@@ -29,3 +29,10 @@ def impact(chosen: str, *, has_outage: bool = False) -> Impact:
 def test_an_unnoticed_fault_on_some_pods_is_in_doubt(setting, users, impacts, gaps) -> None:
     web = TargetInfo(name="web", uneven_load=setting, members=[MemberInfo(name="web1"), MemberInfo(name="web2")])
     assert [one.is_gap for one in doubts([web], impacts, users, {})] == gaps
+
+
+@pytest.mark.parametrize(("scaled_ns", "is_partial"), [([0, 5], False), ([0, 1], True), ([1], False), ([5], True)])
+def test_only_the_replicas_at_the_time_of_the_fault_count(scaled_ns, is_partial) -> None:
+    members = [MemberInfo(name="web1"), MemberInfo(name="web2", scaled_ns=scaled_ns)]
+    web = TargetInfo(name="web", uneven_load="", members=members)
+    assert bool(list(doubts([web], [impact("web1")], 4, {}))) == is_partial

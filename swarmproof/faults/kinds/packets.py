@@ -72,7 +72,8 @@ class PacketEffect:
         if not self._impairments:
             raise NoEffect(f"{self._label}: there is nothing to impair")
         self._injection.memory["packets"] = self
-        self._network.apply(self._injection.owner, self._impairments, self._injection.rng.getrandbits(32))
+        seed = self._injection.rng.getrandbits(32)
+        self._injection.postponed_to_ns = self._network.apply(self._injection.owner, self._impairments, seed)
         self._injection.in_force_ns = time.monotonic_ns()
 
     def evidence(self) -> str | None:

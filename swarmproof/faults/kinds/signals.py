@@ -224,6 +224,8 @@ class RollingRestart(_ToMainProcess):
         deployment.begin(phase)
         if deployment.controller:
             injection.memory["seen"] = deployment.controller.begin(is_new=phase == ROLLOUT)
+            deployment.record.phases[-1].from_ns = deployment.controller.requested_ns
+            injection.postponed_to_ns = deployment.record.phases[0].from_ns
         elif members:
             self._ask_to_stop(injection, self._turns(members)[0])
 

@@ -62,7 +62,10 @@ class Clients:
 
     def hit_all_behind(self, fault: FaultRecord, addresses: Iterable[str]) -> bool:
         """Whether it hit every member of a target that has the port of one of these addresses."""
-        return any(_members(target) <= set(fault.members) for target in self._listening_at(",".join(addresses)))
+        return any(
+            (target.member_names_at(fault.requested_ns) or {target.name}) <= set(fault.members)
+            for target in self._listening_at(",".join(addresses))
+        )
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""

@@ -32,11 +32,12 @@ def doubts(
             continue
         for target in targets:
             hit = [one.name for one in target.members if one.name in impact.fault.members]
-            is_partial = len(hit) < len(target.members) or target.name in shared
+            replicas = target.member_names_at(impact.fault.requested_ns)
+            is_partial = not replicas.issubset(hit) or target.name in shared
             if target.uneven_load is None or not (hit and is_partial):
                 continue
             names = ", ".join(hit)
-            if why := why_some_are_idle(shared.get(target.name, target.uneven_load), users, len(target.members)):
+            if why := why_some_are_idle(shared.get(target.name, target.uneven_load), users, len(replicas)):
                 fault = f"{impact.fault.kind} {names} showed no effect of its own on the clients"
                 yield Doubt(f"{fault} and proves nothing: {names} may have had no load, because {why}", is_gap=True)
             else:

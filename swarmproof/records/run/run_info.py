@@ -75,6 +75,11 @@ class MemberInfo(JsonRecord):
     name: str = "?"
     command: Sequence[str] = ()
     pid: int | None = NULL
+    #: When scaling removed and added this replica, in turn. For one that the run began without, the first time is 0.
+    scaled_ns: Sequence[int] = ()
+
+    def is_needed_at(self, at_ns: int) -> bool:
+        return sum(changed_ns <= at_ns for changed_ns in self.scaled_ns) % 2 == 0
 
 
 class AdviceInfo(JsonRecord):
@@ -120,6 +125,9 @@ class TargetInfo(JsonRecord):
     words: Mapping[str, str] = EMPTY
     #: By kind of finding.
     advice: Mapping[str, AdviceInfo] = EMPTY
+
+    def member_names_at(self, at_ns: int) -> set[str]:
+        return {member.name for member in self.members if member.is_needed_at(at_ns)}
 
 
 class PlannedFault(JsonRecord):

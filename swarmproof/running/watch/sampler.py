@@ -71,7 +71,14 @@ def _end_ns(fault: FaultRecord) -> int | None:
 class Sampler:
     """Records one test at a time. A write error is only reported with `say`: the checks notice the gap."""
 
-    def __init__(self, has_load: Callable[[], bool], say: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        has_load: Callable[[], bool],
+        say: Callable[[str], None],
+        current_nodes: Callable[[], Sequence[Node]] = tuple,
+    ) -> None:
+        """`current_nodes` includes those that are added during a test, as by an autoscaler."""
+        self._current_nodes = current_nodes
         self._has_load = has_load
         self._say = say
         self._services: dict[str, _Service] = {}
@@ -101,6 +108,9 @@ class Sampler:
             self._thread.join(STOP_WITHIN_S)
 
     def _sample(self, from_ns: int) -> Sample:
+        self._services |= {
+            node.name: _Service(node) for node in self._current_nodes() if node.name not in self._services
+        }
         return Sample(from_ns, time.monotonic_ns(), {name: one.read() for name, one in self._services.items()})
 
     def _record(self, run: RunDirectory, sample: Sample) -> None:

@@ -16,6 +16,7 @@ from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.copying.pull_secrets import parse_pull_secrets
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
+from swarmproof.systems.kubernetes.monitoring import endpoints
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
 from swarmproof.targets.base import Context, FaultUse, Target
@@ -113,6 +114,8 @@ class KubernetesTable(TargetTableBase):
             definition.excluded = self._excluded
             definition.pull_secrets = parse_pull_secrets(self.pull_secrets, objects)
             definition.choices = Choices(self.expose, self.safe_to_copy, self.safe_to_omit)
+            if self.namespace:
+                definition.live_backends = endpoints.read_backends(definition, cluster.namespace(self.namespace))
             if self.ingress:
                 definition.use_ingress(self.ingress)
             if self._names:  # whatever is malformed shows now, before the run
@@ -237,7 +240,7 @@ class WorkloadTable(TargetTableBase):
     def warnings(self, faults: Mapping[str, str]) -> list[str]:
         definition, name = self._whole.definition, self._spec.name
         ports = [one for one in sorted(definition.used_ports) if name in definition.behind(*one)]
-        reasons = [definition.why_shared(name, *one) for one in ports]
+        reasons = [definition.why_shared(name, service, definition.endpoints(service, port)) for service, port in ports]
         if not (faults and reasons and all(reasons)):
             return []
         return [

@@ -85,6 +85,9 @@ class Definition:
         #: Whether the load goes through a relay pod; None if only when it must.
         self.relay: bool | None = None
         self.relay_labels: Mapping[str, str] = {}
+        #: In an existing namespace: what each port of a Service led to when the plan was read.
+        self.live_backends: Mapping[tuple[str, int], Sequence[str]] = {}
+        self._owners = [_spec_of(body, (), 1) for body in objects if body["kind"] in RESOURCES]
         #: A large namespace asks for each Service once for each workload.
         self._endpoints: dict[tuple[str, int], list[str]] = {}
 
@@ -121,27 +124,31 @@ class Definition:
         found = {one for number in ports or [0] for one in self._endpoints[service, number]}
         return [name for name, one in self.workloads.items() if f"{one.kind}/{name}" in found]
 
-    def endpoints(self, service: str, port: int, pods: Sequence[Object] = ()) -> list[str]:
-        """The titles of all objects whose pods are behind this port. `pods`: those that are running, if known."""
+    def owner_of(self, pod: Object) -> str:
+        """The title of its workload, which need not be one of the plan's; "" if it has none."""
+        return next((f"{spec.kind}/{spec.name}" for spec in self._owners if spec.owns(pod)), "")
+
+    def endpoints(self, service: str, port: int) -> list[str]:
+        """The titles of all objects whose pods are expected behind this port. The run observes which really are."""
+        return list(dict.fromkeys([*self._selected_by(service, port), *self.live_backends.get((service, port), ())]))
+
+    def _selected_by(self, service: str, port: int) -> list[str]:
         if service not in self.services or not (selector := self.services[service]["spec"].get("selector")):
             return []
         kinds = (*RESOURCES, *UNMANAGED)
         bodies = [one for one in self.objects if one["kind"] in kinds and one["spec"].get("replicas") != 0]
-        specs = [_spec_of(one, (), 1) for one in bodies if one["kind"] in RESOURCES]
-        templates = [(title(one), one["spec"].get("template", one)) for one in bodies]
-        for pod in (one for one in pods if selector.items() <= _labels_of(one).items()):
-            owners = (f"{one.kind}/{one.name}" for one in specs if one.owns(pod))
-            templates.append((next(owners, f"Pod/{pod['metadata']['name']}"), pod))
+        lasting = [body for body in bodies if body["spec"].get("restartPolicy", "Always") == "Always"]
+        templates = [(title(body), body["spec"].get("template", body)) for body in lasting]
         selected = [(name, one) for name, one in templates if selector.items() <= _labels_of(one).items()]
         target = tcp_ports(self.services[service]).get(port, {}).get("targetPort")
         # A named port leaves out the pods without it. If none has it, a webhook may still add it to any.
-        having = [name for name, one in selected if isinstance(target, str) and target in _port_names(one)]
-        return list(dict.fromkeys(having or (name for name, _ in selected)))
+        having = [name for name, one in selected if isinstance(target, str) and target in port_names(one)]
+        return having or [name for name, _ in selected]
 
-    def why_shared(self, workload: str, service: str, port: int, pods: Sequence[Object] = ()) -> str:
-        """Which other pods may get the connections to this port; "" if there are none."""
+    def why_shared(self, workload: str, service: str, backends: Sequence[str]) -> str:
+        """Which other `backends` of a port may get its connections; "" if there are none."""
         itself = f"{self.workloads[workload].kind}/{workload}"
-        others = [one for one in self.endpoints(service, port, pods) if one != itself]
+        others = [backend for backend in backends if backend != itself]
         return f"the Service {service} also leads to {name_some(others, _SHOWN)}" if others else ""
 
     def why_uneven(self, workload: str) -> str:
@@ -267,5 +274,5 @@ def _labels_of(pod: Object) -> Mapping[str, str]:
     return (pod.get("metadata") or {}).get("labels") or {}
 
 
-def _port_names(pod: Object) -> list[str]:
+def port_names(pod: Object) -> list[str]:
     return [part.get("name", "") for part in tables_in(pod.get("spec")) if "containerPort" in part]

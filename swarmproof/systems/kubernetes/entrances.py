@@ -12,17 +12,15 @@ from swarmproof.systems.kubernetes.addresses import Answer, Balancers, Way, bala
 from swarmproof.systems.kubernetes.copying import exposure
 from swarmproof.systems.kubernetes.copying.isolation import host_in
 from swarmproof.systems.kubernetes.definition import Definition, backends_of, has_tls, hosts_of, tcp_ports
-from swarmproof.systems.kubernetes.pod import Pod
+from swarmproof.systems.kubernetes.monitoring.endpoints import Endpoints
 from swarmproof.systems.kubernetes.relay.forwarding import RELAY, Relay
 from swarmproof.systems.kubernetes.workload import Workload
-from swarmproof.targets.kubernetes_api import Namespace, Object, labels
+from swarmproof.targets.kubernetes_api import Namespace, Object
 from swarmproof.targets.runtime.errors import TargetNotReady
 
 #: The rules for a new Service take a moment to reach the nodes.
 REACHABLE_WITHIN_S: Final = 10.0
 _AGAIN_S: Final = 0.25
-#: The pods of so many owners are remembered for each Service. Every rollout adds one.
-_MAX_OWNERS: Final = 1000
 _FLEET: Final = "run the load's workers in the cluster, with [load.kubernetes]"
 _USE_REFERENCE: Final = 'use a Service and its port, such as host = "http://{web:80}", or set `ingress`'
 
@@ -48,8 +46,7 @@ class Entrances:
         #: As the API has them; None before `read`.
         self._services: dict[str, Object] | None = None
         self._ingresses = definition.ingresses
-        #: By Service, a pod of each owner that it has selected since `read`, including those of no workload.
-        self._pods: dict[str, dict[str, Object]] = {}
+        self.endpoints = Endpoints(definition)
         #: The Services that were seen with another selector than at first.
         self._switched: set[str] = set()
         #: By Service and port. A NodePort remains an entrance when the pods have left that node.
@@ -81,22 +78,11 @@ class Entrances:
     def read(self) -> None:
         """Errors: TargetError."""
         self._services = self._by_name("services")
-        self._pods = {name: {} for name in self._services}
-        for body in self._namespace.list("pods"):
-            self._note_pod(body)
         if self._definition.ingress:
             self._ingresses = self._by_name("ingresses")
 
     def _by_name(self, resource: str) -> dict[str, Object]:
         return {one["metadata"]["name"]: one for one in self._namespace.list(resource)}
-
-    def _note_pod(self, body: Object) -> None:
-        """The thread that watches the pods calls it too."""
-        pod, owners = Pod(body), body["metadata"].get("ownerReferences")
-        for name, seen in self._pods.items() if pod.is_live and not labels.is_migration(pod.labels) else ():
-            selector = _selector_of(self._definition.services.get(name))
-            if selector and selector.items() <= pod.labels.items() and len(seen) < _MAX_OWNERS:
-                seen[f"{owners[0]['kind']}/{owners[0]['name']}" if owners else pod.name] = body
 
     def compare_selectors(self) -> None:
         """Errors: TargetError."""
@@ -168,7 +154,7 @@ class Entrances:
     def _why_shared(self, workload: str, service: str, port: int) -> str:
         if service in self._switched:
             return f"the selector of the Service {service} changed during the run"
-        return self._definition.why_shared(workload, service, port, list(self._pods[service].values()))
+        return self._definition.why_shared(workload, service, self.endpoints.behind(service, port))
 
     def why_missed_by(self, host: str | None) -> str:
         """`host`: that of the load, which has no reference. Return "" if it may lead to the namespace."""

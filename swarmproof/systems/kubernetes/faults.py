@@ -35,7 +35,7 @@ class PodFault(Variant):
     def permissions_for(self, use: FaultUse, definition: Definition) -> Sequence[Permission]:
         return self.permissions
 
-    def describe(self, use: FaultUse) -> Sequence[str]:
+    def describe(self, use: FaultUse, definition: Definition) -> Sequence[str]:
         return [self.touches.format(targets=", ".join(use.targets))]
 
     def why_not(self, spec: FaultSpec) -> str:
@@ -56,11 +56,13 @@ class _Rollout(PodFault):
         except TargetError as error:
             raise TargetError(f"{use.kind} {name}: {error}") from error
 
-    def describe(self, use: FaultUse) -> Sequence[str]:
+    def describe(self, use: FaultUse, definition: Definition) -> Sequence[str]:
         version = version_of(use.options)
         where = "on this machine" if version.migrates_locally else "as a Job"
         steps = [f"run `{shown_command(words)}` {where}, which cannot be undone" for words in version.migration]
-        return [*steps, *super().describe(use)]
+        if others := ", ".join(rollout.containers_without_migration(definition, use.targets[0], version)):
+            steps.append(f"leave {others} out of that Job; only init containers and native sidecars are kept")
+        return [*steps, *super().describe(use, definition)]
 
 
 _REPLACED: Final = "Kubernetes replaces a pod at once, and the fault ends when the new one is ready"

@@ -1,6 +1,7 @@
 """A replica of a workload as a member. It keeps its name, such as web1, while its pods come and go."""
 
 import re
+import time
 from collections.abc import Callable
 from pathlib import Path
 from signal import Signals
@@ -102,6 +103,16 @@ class PodMember(Member):
     def pod(self) -> Pod | None:
         """None between a pod's deletion and the creation of the next, and after a scale-down."""
         return self.process.pod
+
+    @property
+    def is_needed(self) -> bool:
+        """False after a scale-down has removed this replica."""
+        return len(self.scaled_ns) % 2 == 0
+
+    @is_needed.setter
+    def is_needed(self, is_needed: bool) -> None:
+        if is_needed != self.is_needed:
+            self.scaled_ns = [*self.scaled_ns, time.monotonic_ns()]
 
     def answers(self) -> bool:
         return (pod := self.pod) is not None and pod.is_ready

@@ -36,7 +36,7 @@ def check_plan(definition: Definition, namespace: str, faults: Sequence[FaultUse
         counts = Counter(one["kind"] for one in isolation.to_create(definition))
         made = ", ".join(f"{count} {kind}" for kind, count in counts.items())
         lines = [f"create the namespace with {made}, and delete it at the end"]
-    lines += dict.fromkeys(line for fault in faults for line in _describe(fault))
+    lines += dict.fromkeys(line for fault in faults for line in _describe(fault, definition))
     lines += needs.describe(definition, faults)
     lines += _check_relay(definition, namespace)
     return [f"Kubernetes context {cluster.context} ({cluster.server}), {where}:", *(f"  will {one}" for one in lines)]
@@ -111,7 +111,7 @@ def _permissions(fault: FaultUse, definition: Definition) -> Sequence[Permission
     return () if fault.kind == COMMAND else FAULTS[fault.kind].permissions_for(fault, definition)
 
 
-def _describe(fault: FaultUse) -> Sequence[str]:
+def _describe(fault: FaultUse, definition: Definition) -> Sequence[str]:
     if fault.kind == COMMAND:
         return [f"run `{fault.options['command']}`, whose effects swarmproof cannot limit"]
-    return FAULTS[fault.kind].describe(fault)
+    return FAULTS[fault.kind].describe(fault, definition)

@@ -7,7 +7,7 @@ import json
 import secrets
 import threading
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -26,6 +26,8 @@ from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
 from swarmproof.systems.kubernetes.deploys.changes import Changes
 from swarmproof.systems.kubernetes.entrances import Entrances
 from swarmproof.systems.kubernetes.jobs import Jobs
+from swarmproof.systems.kubernetes.member import Slot
+from swarmproof.systems.kubernetes.monitoring import endpoints
 from swarmproof.systems.kubernetes.monitoring.events import Events, describe, is_failed_liveness
 from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.monitoring.usage import Meter
@@ -78,8 +80,7 @@ class Stack(Target):
         self.entrances = Entrances(definition, self.namespace, self.workloads, self._relay)
         self.address = self.entrances.url
         self._jobs = Jobs(definition.of_kind("Job"), self.namespace, self._logs, self._events, self._log_path)
-        slots = [member.process for workload in self.workloads.values() for member in workload.members]
-        self._meter = Meter(self.cluster, self.namespace, slots, self._closed)
+        self._meter = Meter(self.cluster, self.namespace, self._slots, self._closed)
         self._watches: list[Watch] = []
         self._cleanup = cleanup.command_for(self.cluster, self.namespace.name, self.run)
         self._lock = threading.RLock()  # `stop` must not overtake a start that is still creating things
@@ -100,6 +101,9 @@ class Stack(Target):
         found, used = self.references(), sorted(self.definition.used_ports)
         keys = [f"{name}:{port}" for name, port in used if workload in self.definition.behind(name, port)]
         return next((f"tcp://{found[key]}" for key in keys if key in found), "")
+
+    def _slots(self) -> list[Slot]:
+        return [member.process for workload in self.workloads.values() for member in workload.members]
 
     def _fields(self) -> dict[str, str]:
         fields = {"context": self.cluster.context, "namespace": self.namespace.name}
@@ -143,6 +147,7 @@ class Stack(Target):
                 self._find_entrances(deadline)
                 self._meter.start()
                 self.agents.start()
+                self.entrances.endpoints.forget_past()
                 for workload in self.workloads.values():
                     workload.end_start()
             except BaseException:
@@ -210,9 +215,15 @@ class Stack(Target):
 
     def _start_watching(self) -> None:
         resources = sorted({one.spec.resource for one in self.workloads.values()})
-        notes = {resource: partial(self._note_workload, resource) for resource in resources}
+        notes: dict[str, Callable[[Object, bool], None]] = {
+            name: partial(self._note_workload, name) for name in resources
+        }
+        notes |= {"pods": self._note_pod, "events": self._note_event}
+        if not self.namespace.missing_permissions(endpoints.PERMISSIONS):
+            self.entrances.endpoints.has_slices = True
+            notes[endpoints.SLICES] = self.entrances.endpoints.note_slice
         self._is_listing = True
-        for resource, note in (notes | {"pods": self._note_pod, "events": self._note_event}).items():
+        for resource, note in notes.items():
             self._watches.append(Watch(self.namespace, resource, note, self._closed))
             self._watches[-1].start()
         self._is_listing = self._logs.skips_history = False
@@ -222,7 +233,7 @@ class Stack(Target):
             workload.note_change(None if is_gone else body)
 
     def _note_pod(self, body: Object, is_gone: bool) -> None:
-        self.entrances._note_pod(body)
+        self.entrances.endpoints.note_pod(body, is_gone)
         if workload := next((one for one in self.workloads.values() if one.spec.owns(body)), None):
             workload.note_pod(body, is_gone=is_gone)
         elif self.definition.is_fresh and labels.ROLE not in body["metadata"].get("labels", {}):

@@ -20,6 +20,9 @@ class WorkloadTarget(Target):
         self.address = ""
         self.packet_network = stack.agents.network
 
+    def select_members(self, name: str | None) -> Sequence[Member]:
+        return self.workload.select(name)
+
     def references(self) -> Mapping[str, str]:
         """The stack has the addresses of all Services."""
         return {}
@@ -45,7 +48,8 @@ class WorkloadTarget(Target):
     def rows(self) -> list[MemberRow]:
         return [
             row._replace(state=_state_of(member), role=f"pod {pod.name}" if (pod := member.pod) else "")
-            for row, member in zip(super().rows(), self._members, strict=True)
+            for row, member in zip(super().rows(), self._members, strict=False)
+            if member.is_needed
         ]
 
 

@@ -2,7 +2,7 @@
 
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
@@ -38,6 +38,7 @@ class Workload:
         say: Callable[[str], None],
     ) -> None:
         self.name, self.spec, self.namespace, self.ready_within_s = spec.name, spec, namespace, ready_within_s
+        #: It grows with the workload. A replica that a scale-down removes stays in it, for the records.
         self.members = [PodMember(name, directory / name, self) for name in spec.member_names]
         #: As the API last described it; empty before the start and after its deletion.
         self.body: Object = {}
@@ -46,19 +47,39 @@ class Workload:
         self.logs, self.events = logs, events
         self._pods: dict[str, Pod] = {}
         self._lock = threading.RLock()
+        self._directory = directory
+        #: During a scale-up: how many replicas it had before, and until when the new ones may be starting.
+        self._replicas_before, self._growing_until = 0, 0.0
         self._rollouts = 0
         self._expects_template = False
         self._unavailable_since_ns: int | None = None
 
     @property
     def pods(self) -> list[Pod]:
-        """All that exist, including terminating ones and those of a surge or an autoscaler, which fill no member."""
+        """All that exist, including terminating ones and those of a surge, which fill no member."""
         return list(self._pods.values())
 
     @property
     def replicas(self) -> int:
         """How many it should have now."""
         return int(self.body["spec"].get("replicas", 1)) if self.body else self.spec.replicas
+
+    @property
+    def needed_members(self) -> list[PodMember]:
+        """Its replicas now. Even at a scale of 0 there is one, without a pod."""
+        with self._lock:
+            return [member for member in self.members if member.is_needed]
+
+    def select(self, name: str | None) -> list[PodMember]:
+        """The replicas that a fault on this name hits. If a scale-down took web1's pod, an added one stands in."""
+        with self._lock:
+            if name in (None, self.name):
+                return self.needed_members
+            planned = self.members[: self.spec.replicas]
+            removed = [member for member in planned if not member.is_needed]
+            added = [member for member in self.needed_members if member not in planned]
+            substitutes = {} if self.spec.kind == STATEFUL_SET else dict(zip(removed, added, strict=False))
+            return [substitutes.get(member, member) for member in self.members if member.name == name]
 
     def member_of(self, pod: Pod) -> PodMember | None:
         return next((member for member in self.members if member.pod is pod), None)
@@ -108,15 +129,24 @@ class Workload:
         return not self.why_unavailable()
 
     def why_unavailable(self) -> str:
-        """Return "" if it has all its replicas, and each is ready."""
+        """Return "" if it has all its replicas, and each is ready. Those of a scale-up may still be starting."""
         live = [pod for pod in self.pods if pod.is_live]
         if not self.body:
             return f"the {self.spec.kind} does not exist"
+        if self._is_only_growing(live):
+            return ""
         if unready := [pod for pod in live if not pod.is_ready]:
             return unready[0].why_not_ready()
         if not self.replicas:
             return "it is scaled to 0"
         return f"it has {len(live)} of {self.replicas} pods" if len(live) < self.replicas else ""
+
+    def _is_only_growing(self, live: Sequence[Pod]) -> bool:
+        if time.monotonic() > self._growing_until or self._rollouts:
+            return False
+        unready = [pod for pod in live if not pod.is_ready]
+        are_starting = not any(pod.ready_ns or pod.exits for pod in unready)
+        return are_starting and 0 < min(self._replicas_before, self.replicas) <= len(live) - len(unready)
 
     def why_unsettled(self) -> str:
         """As `why_unavailable`, but a restarted pod must also have stayed up for a while."""
@@ -161,12 +191,20 @@ class Workload:
             if old and body:
                 before, after = old["spec"].get("replicas"), body["spec"].get("replicas")
                 if before != after:
-                    self.incidents.note_scaling(before, after)
+                    self._note_scaling(before, after)
                 if old["spec"]["template"] != body["spec"]["template"]:
                     if not self._expects_template:
                         self.incidents.note_new_template()
                     self._expects_template = False
+            self._fill_members()
             self._note_availability()
+
+    def _note_scaling(self, before: int, after: int) -> None:
+        self.incidents.note_scaling(before, after)
+        if after > before and self.incidents.is_started:
+            if time.monotonic() > self._growing_until:
+                self._replicas_before = before
+            self._growing_until = time.monotonic() + self.ready_within_s
 
     def note_pod(self, body: Object, *, is_gone: bool) -> None:
         pod = self._pods.get(body["metadata"]["uid"])
@@ -212,21 +250,44 @@ class Workload:
                 self.incidents.note_loss(subject, pod)
 
     def _fill_members(self) -> None:
-        """The pod of a StatefulSet has its member's name. Any pod of a Deployment can fill any member."""
+        """Give each replica a pod, and follow the workload's scale. A new replica counts once its pod runs."""
         spare = [pod for pod in self.pods if pod.is_live and not self.member_of(pod)]
-        for member in (member for member in self.members if member.pod is None):
-            fitting = [pod for pod in spare if self.spec.kind != STATEFUL_SET or pod.name == member.name]
-            if pod := max(fitting, key=lambda pod: pod.is_ready, default=None):
-                spare.remove(pod)
-                slot = member.process
-                slot.pod, slot.starts, slot.is_paused = pod, slot.starts + 1, False
-                if pod.has_started:  # otherwise the report would count two restarts
-                    slot.started_ns = pod.started_ns
-                slot.command = [f"pod {pod.name}", *(one["image"] for one in pod.body["spec"]["containers"])]
-                self.logs.note(slot.log_path, f"{member.name} is pod {pod.name}")
-                self.logs.follow(pod, slot.log_path)
+        for pod in sorted(spare, key=lambda pod: not pod.is_ready):
+            if member := self._member_for(pod):
+                self._assign(member, pod)
+        for index, member in reversed(list(enumerate(self.members))):
+            if member.pod is None and member.is_needed:
+                count = index + 1 if self.spec.kind == STATEFUL_SET else len(self.needed_members)
+                if count > max(self.replicas, 1):
+                    member.is_needed = False
+
+    def _member_for(self, pod: Pod) -> PodMember | None:
+        """The pod of a StatefulSet has its member's name. Any pod of a Deployment can fill any member."""
+        while len(self.members) < min(self.replicas, len(self._pods)):
+            name = self.spec.member_name(len(self.members))
+            added = PodMember(name, self._directory / name, self)
+            added.scaled_ns, added.process.measure = [0], self.members[0].process.measure
+            self.members.append(added)
+        is_stateful = self.spec.kind == STATEFUL_SET
+        may_add = pod.has_started and (is_stateful or len(self.needed_members) < self.replicas)
+        vacant = [member for member in self.members if member.pod is None and (member.is_needed or may_add)]
+        fitting = [member for member in vacant if member.name == pod.name or not is_stateful]
+        return max(fitting, key=lambda member: member.is_needed, default=None)
+
+    def _assign(self, member: PodMember, pod: Pod) -> None:
+        slot = member.process
+        slot.pod, slot.starts, slot.is_paused = pod, slot.starts + 1, False
+        if not member.is_needed:  # the report must not count a scale-up as a restart
+            member.is_needed = True
+        elif pod.has_started:  # otherwise it would count two
+            slot.started_ns = pod.started_ns
+        slot.command = [f"pod {pod.name}", *(one["image"] for one in pod.body["spec"]["containers"])]
+        self.logs.note(slot.log_path, f"{member.name} is pod {pod.name}")
+        self.logs.follow(pod, slot.log_path)
 
     def _note_availability(self) -> None:
+        if sum(pod.is_ready for pod in self.pods) >= self.replicas:
+            self._growing_until = 0.0
         is_available = self.is_available()
         self._unavailable_since_ns = None if is_available else self._unavailable_since_ns or time.monotonic_ns()
         self.incidents.note_recovery(is_available=is_available)

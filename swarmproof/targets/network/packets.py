@@ -60,8 +60,8 @@ class PacketNetwork(Protocol):
     def prepare(self) -> None:
         """Do whatever would make the next `apply` slow."""
 
-    def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
-        """Impair these routes until `withdraw`. Called once per owner."""
+    def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> int | None:
+        """Impair these routes until `withdraw`. Called once per owner. If it had to wait, return when it began."""
 
     def counts(self, owner: int) -> Mapping[Route, PacketCounts]:
         """The packets on each of the owner's routes since `apply`."""

@@ -30,50 +30,62 @@ def front(port: int | str = 8000, **spec) -> dict:
     return service("front", selector={"part": "shop"}, ports=[{"port": 80, "targetPort": port}], **spec)
 
 
+def pod_of(owner: str, phase: str = "Running", part: str = "shop", ports=()) -> dict:
+    metadata = {"name": f"{owner}-1-x", "uid": owner, "labels": {"part": part, "pod-template-hash": "1"}}
+    metadata["ownerReferences"] = [{"kind": "ReplicaSet", "name": f"{owner}-1"}]
+    return {"metadata": metadata, "spec": {"containers": [{"ports": list(ports)}]}, "status": {"phase": phase}}
+
+
 def entrances_of(*objects: dict, chosen=(), pods=()) -> Entrances:
     definition = Definition(None, "shop", objects, chosen)
-    listed = {"services": list(definition.services.values()), "pods": pods}
+    listed = {"services": list(definition.services.values())}
     workloads = {name: SimpleNamespace(pods=[]) for name in definition.workloads}
     entrances = Entrances(definition, SimpleNamespace(list=listed.get), workloads)
     entrances.read()
+    for pod in pods:
+        entrances.endpoints.note_pod(pod)
     return entrances
 
 
-def test_an_address_is_shared_with_any_other_pods_that_have_the_port() -> None:
-    web, numbered, by_name = (
-        in_shop("web", ports=HTTP),
-        front(clusterIP="192.0.2.1"),
-        front("http", clusterIP="192.0.2.1"),
-    )
-    stray = {"metadata": {"name": "x", "uid": "1", "labels": {"part": "shop"}}, "spec": {}}
-    for shared in (
-        entrances_of(web, numbered, in_shop("canary")),
-        entrances_of(web, numbered, in_shop("canary"), chosen=["web"]),
-        entrances_of(web, numbered, in_shop("canary", "ReplicaSet")),
-        entrances_of(web, by_name, in_shop("canary", ports=HTTP)),
-        entrances_of(web, numbered, pods=[stray]),
-    ):
-        assert shared.shared_by("web")[ADDRESS]
-    alone = entrances_of(web, by_name, in_shop("worker"), pods=[stray])
-    assert (alone.of("web"), alone.shared_by("web"), alone.of("worker")) == ([ADDRESS], {}, [])
+@pytest.mark.parametrize(
+    ("port", "other", "is_shared"),
+    [
+        (8000, pod_of("canary"), True),
+        (8000, pod_of("stray"), True),
+        (8000, pod_of("web"), False),
+        (8000, pod_of("canary", part="other"), False),
+        (8000, pod_of("canary", "Succeeded"), False),
+        ("http", pod_of("canary", ports=HTTP), True),
+        ("http", pod_of("canary"), False),
+    ],
+)
+def test_without_slices_any_live_pod_with_the_labels_and_the_port_shares_the_address(port, other, is_shared) -> None:
+    objects = in_shop("web", ports=HTTP), in_shop("canary"), front(port, clusterIP="192.0.2.1")
+    found = entrances_of(*objects, pods=[other])
+    found.endpoints.note_pod(other, is_gone=True)
+    assert bool(found.shared_by("web").get(ADDRESS)) == is_shared
+    assert found.of("canary") == ([] if port == "http" else [ADDRESS])
+    found.endpoints.forget_past()
+    assert not found.shared_by("web")
 
 
 @pytest.mark.parametrize(
-    ("owner", "part", "phase", "is_shared"),
+    ("endpoint", "port", "backends"),
     [
-        ("canary-1", "shop", "Running", True),
-        ("web-1", "shop", "Running", False),
-        ("canary-1", "other", "Running", False),
-        ("canary-1", "shop", "Succeeded", False),
+        ({"targetRef": {"kind": "Pod", "name": "web-1-x"}}, "", ["Deployment/web"]),
+        ({"targetRef": {"kind": "Pod", "name": "other"}}, "", ["Pod/other"]),
+        ({"targetRef": {"kind": "Pod", "name": "other"}, "conditions": {"ready": False}}, "", []),
+        ({"addresses": ["192.0.2.9"]}, "", ["192.0.2.9"]),
+        ({"addresses": ["192.0.2.9"]}, "metrics", []),
     ],
 )
-def test_a_pod_that_joins_later_shares_the_address_even_after_it_has_left(owner, part, phase, is_shared) -> None:
-    found = entrances_of(in_shop("web"), front(clusterIP="192.0.2.1"))
-    metadata = {"name": "x", "uid": "1", "labels": {"part": part, "pod-template-hash": "1"}}
-    metadata["ownerReferences"] = [{"kind": "ReplicaSet", "name": owner}]
-    for one in (phase, "Succeeded"):
-        found._note_pod({"metadata": metadata, "spec": {}, "status": {"phase": one}})
-    assert bool(found.shared_by("web").get(ADDRESS)) == is_shared
+def test_a_port_leads_to_the_ready_endpoints_of_its_slices(endpoint, port, backends) -> None:
+    endpoints = entrances_of(in_shop("web"), front()).endpoints
+    endpoints.has_slices = True
+    metadata = {"uid": "1", "labels": {"kubernetes.io/service-name": "front"}}
+    endpoints.note_slice({"metadata": metadata, "ports": [{"name": port}], "endpoints": [endpoint]})
+    endpoints.note_pod(pod_of("web"))
+    assert endpoints.behind("front", 80) == backends
 
 
 @pytest.mark.parametrize(("backends", "shared"), [(["web"], None), (["web", "api"], "")])

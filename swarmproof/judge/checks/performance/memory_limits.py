@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 from swarmproof.judge.checks.performance.limits import Limit, Result
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader
+from swarmproof.records.run.run_info import MemberInfo
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -18,12 +19,16 @@ MAX_POD_GAP_S: Final = 70.0
 
 @dataclass(slots=True)
 class _Instance:
-    name: str
+    member: MemberInfo
     max_gap_s: float
     peak_bytes: int = 0
     last_s: float = 0.0
     #: The longest time without a sample, if that is more than is allowed.
     gap_s: float = 0.0
+
+    @property
+    def name(self) -> str:
+        return self.member.name
 
     def add(self, at_s: float, memory_bytes: int) -> None:
         if at_s - self.last_s > max(self.max_gap_s, self.last_s * MAX_GAP_SHARE):
@@ -34,7 +39,7 @@ class _Instance:
 def evaluate_memory(case: "Case", limit: Limit) -> Result:
     """One sample can show that the peak is above a bound. That it is below takes samples of the whole load."""
     instances = [
-        _Instance(member.name, MAX_POD_GAP_S if target.kind == "kubernetes" else MAX_GAP_S)
+        _Instance(member, MAX_POD_GAP_S if target.kind == "kubernetes" else MAX_GAP_S)
         for target in case.info.targets
         for member in target.members
         if limit.operation in (target.name, member.name)
@@ -69,6 +74,8 @@ def _read_samples(case: "Case", instances: list[_Instance]) -> str:
                 # A service that is down has no memory. One with processes but no memory could not be read.
                 if reading and reading.cpu_s is not None and (reading.memory_bytes or not reading.processes):
                     instance.add((sample.to_ns - start_ns) / 1e9, reading.memory_bytes)
+                elif not instance.member.is_needed_at(sample.to_ns):
+                    instance.add((sample.to_ns - start_ns) / 1e9, 0)
     except OSError as error:
         return f"cannot read {RESOURCES_JSONL}: {error.strerror}"
     for instance in instances:

@@ -28,11 +28,18 @@ class Agents:
     ) -> None:
         self._definition, self._workloads = definition, workloads
         self._containers = Containers(namespace, run, definition.fault_image)
-        self._members = {member.name: member for one in workloads.values() for member in one.members}
         self._coming: list[FaultUse] = []
-        self.network = PodNetwork(self._containers, network_endpoints(definition), self._places)
-        #: By the name of the member.
-        self.processes = {name: PodProcesses(self._containers) for name in self._members}
+        able = network_endpoints(definition)
+        self._in_network = [workload for workload in workloads.values() if able.issuperset(workload.spec.member_names)]
+        self.network = PodNetwork(self._containers, able, self._places, self._replicas)
+        self._processes: dict[PodMember, PodProcesses] = {}
+
+    def processes_of(self, member: PodMember) -> PodProcesses:
+        return self._processes.get(member) or self._processes.setdefault(member, PodProcesses(self._containers))
+
+    @property
+    def _members(self) -> dict[str, PodMember]:
+        return {member.name: member for workload in self._workloads.values() for member in workload.members}
 
     def start(self) -> None:
         """Errors: TargetError if a planned fault cannot be injected."""
@@ -62,7 +69,8 @@ class Agents:
         return [running_containers(pod.body) for one in self._members.values() if (pod := one.pod) and pod.is_ready]
 
     def _prepare(self) -> None:
-        members = [self._members[name] for name in sorted(self._needing(PROCESSES))]
+        needing = self._needing(PROCESSES)
+        members = [member for name, member in self._members.items() if name in needing]
         with ThreadPoolExecutor(_STARTS_AT_ONCE, "agents") as pool:
             starts = [pool.submit(self.network.start_agents, self._needing(TRAFFIC))]
             starts += [pool.submit(self._prepare_processes, member) for member in members]
@@ -71,17 +79,22 @@ class Agents:
 
     def _prepare_processes(self, member: PodMember) -> None:
         if (pod := member.pod) and pod.is_ready:
-            self.processes[member.name].prepare(pod.body)
+            self.processes_of(member).prepare(pod.body)
 
     def _needing(self, program: Program) -> set[str]:
         faults: Iterable[FaultUse] = [one for one in self._coming if program_for(one.kind) is program]
-        return {name for fault in faults for name in members_for(self._definition, fault)}
+        names = {name for fault in faults for name in members_for(self._definition, fault)}
+        whole = [workload for workload in self._workloads.values() if names.issuperset(workload.spec.member_names)]
+        return names | {member.name for workload in whole for member in workload.members}
+
+    def _replicas(self) -> list[set[str]]:
+        return [{member.name for member in workload.needed_members} for workload in self._in_network]
 
     def _places(self) -> Sequence[Place]:
         places = []
-        for workload in self._workloads.values():
-            everyone = frozenset(workload.spec.member_names)
-            for pod in workload.pods if everyone <= self.network.endpoints else ():
+        for workload in self._in_network:
+            everyone = frozenset(member.name for member in workload.needed_members)
+            for pod in workload.pods:
                 if not pod.body["spec"].get("hostNetwork"):  # its address is the node's
                     member = workload.member_of(pod)
                     places.append(Place(frozenset({member.name}) if member else everyone, pod.body))

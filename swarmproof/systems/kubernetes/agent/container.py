@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from swarmproof.core.redaction import redact
+from swarmproof.systems.kubernetes.pod import describe_failed_pull, is_failed_pull
 from swarmproof.targets.kubernetes_api import ApiError, Namespace, Object, Permission
 from swarmproof.targets.kubernetes_api.labels import agent_name
 from swarmproof.targets.network.remote_program import LOADER, PYTHON_FLAGS
@@ -30,6 +31,7 @@ _MAX_DETAIL_CHARS: Final = 300
 _STILL_STARTING: Final = ("ContainerCreating", "PodInitializing")
 _CANNOT_RUN: Final = ("RunContainerError", "StartError")
 _IMAGE_ADVICE: Final = "`fault_image` must name an image that the node can pull, with `python3` 3.11 or later"
+WITHOUT_AGENT: Final = "the faults `delete`, `evict` and `rollout` need no agent in the pod"
 # The agent is a child, because PID 1 would ignore the signals that end it. An ignored SIGTERM would also delay the
 # deletion of the pod by its whole grace period.
 _BOOTSTRAP: Final = f"""\
@@ -117,6 +119,11 @@ class Containers:
             if "running" in state:
                 return name
             stuck = state.get("terminated") or state.get("waiting") or {}
+            if is_failed_pull(stuck):
+                self._bad_image = self._failure(
+                    pod, program, f"the agent (`fault_image`) {describe_failed_pull(stuck)}"
+                )
+                raise self._bad_image
             if (reason := stuck.get("reason")) and reason not in _STILL_STARTING:
                 detail = redact(f" ({stuck['message'][:_MAX_DETAIL_CHARS]})" if stuck.get("message") else "")
                 error = self._failure(pod, program, f"{reason}{detail}; {_IMAGE_ADVICE}{self._events(pod, name)}")
@@ -160,7 +167,8 @@ class Containers:
             self.namespace.patch("pods", pod["metadata"]["name"], change, sub="ephemeralcontainers", dry_run=dry_run)
         except ApiError as error:
             needs = f"it needs an ephemeral container that runs as root with {' and '.join(program.capabilities)}"
-            raise self._failure(pod, program, f"{needs}, and Kubernetes refuses that: {error.detail}") from error
+            why = f"{needs}, and Kubernetes refuses that: {error.detail}; {WITHOUT_AGENT}"
+            raise self._failure(pod, program, why) from error
         return name
 
     def _events(self, pod: Object, container: str) -> str:

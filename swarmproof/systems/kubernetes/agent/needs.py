@@ -7,11 +7,13 @@ from typing import Final
 from swarmproof.systems.kubernetes.agent.container import (
     PROCESSES,
     TRAFFIC,
+    WITHOUT_AGENT,
     Containers,
     Program,
     is_ending,
     why_unsupported,
 )
+from swarmproof.systems.kubernetes.copying.isolation import namespace_labels
 from swarmproof.systems.kubernetes.definition import Definition, WorkloadSpec
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Object
@@ -69,8 +71,17 @@ def check(definition: Definition, fault: FaultUse) -> None:
     workloads = workloads_for(definition, fault)
     for workload in workloads:
         if why := why_unsupported(_template(definition, workload), program):
-            raise TargetError(f"{fault.what}: this fault does not apply to {workload.name}, because {why}")
-    if definition.namespace is not None:
+            raise TargetError(
+                f"{fault.what}: this fault does not apply to {workload.name}, because {why}; {WITHOUT_AGENT}"
+            )
+    if definition.namespace is None:
+        level = namespace_labels(definition.objects, definition.choices).get("pod-security.kubernetes.io/enforce")
+        if level in ("baseline", "restricted"):
+            raise TargetError(
+                f"{fault.what}: its agent needs {' and '.join(program.capabilities)}, which the Pod Security level "
+                f"{level} of the manifests' Namespace forbids; {WITHOUT_AGENT}"
+            )
+    else:
         containers = Containers(definition.cluster.namespace(definition.namespace), "check", definition.fault_image)
         pods = [pod for pod in containers.namespace.list("pods") if not is_ending(pod)]
         for workload in workloads:

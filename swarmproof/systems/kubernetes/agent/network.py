@@ -8,13 +8,12 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cached_property
 from typing import Final
 
 from swarmproof.systems.kubernetes.agent.connection import Agent
 from swarmproof.systems.kubernetes.agent.container import TRAFFIC, Containers, is_ending
 from swarmproof.systems.kubernetes.agent.inside.traffic import Rule
-from swarmproof.systems.kubernetes.agent.routes import Path, Place, backends_of, paths_at
+from swarmproof.systems.kubernetes.agent.routes import Path, Place, backends_of, paths_at, routes_for_added
 from swarmproof.targets.network.packets import Impairment, PacketCounts, Route, total
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -30,6 +29,8 @@ class _Fault:
     impairments: Mapping[Route, Impairment]
     seed: int
     counts: dict[Route, PacketCounts]
+    #: By workload, the replicas that it has been worked out for.
+    replicas: Sequence[Set[str]]
     began_s: float = field(default_factory=time.monotonic)
     #: Why it was not applied throughout.
     failure: str = ""
@@ -41,9 +42,18 @@ class _Fault:
     def elapsed(self) -> str:
         return f"{time.monotonic() - self.began_s:.1f} s into the fault"
 
-    @cached_property
-    def ends(self) -> set[str]:
-        return {name for route in self.counts for name in route}
+    def __post_init__(self) -> None:
+        self.ends = {name for route in self.counts for name in route}
+
+    def extend_to(self, replicas: Sequence[Set[str]]) -> None:
+        """Cover the replicas that a scale-up has added."""
+        for before, now in zip(self.replicas, replicas, strict=True):
+            for name in sorted(now - before):
+                added = routes_for_added(name, before, self.impairments)
+                self.impairments = {**added, **self.impairments}
+                self.counts = dict.fromkeys(added, PacketCounts()) | self.counts
+                self.ends |= {name} if added else set()
+        self.replicas = [before | now for before, now in zip(self.replicas, replicas, strict=True)]
 
 
 @dataclass
@@ -58,10 +68,16 @@ class _Attached:
 
 
 class PodNetwork:
-    """`pods` returns the latest state of the endpoints' pods, and must not block."""
+    """`pods` returns the latest state of the endpoints' pods, and `replicas` each workload's. Neither may block."""
 
-    def __init__(self, containers: Containers, endpoints: Set[str], pods: Callable[[], Sequence[Place]]) -> None:
-        self._containers, self.endpoints, self._pods = containers, endpoints, pods
+    def __init__(
+        self,
+        containers: Containers,
+        endpoints: Set[str],
+        pods: Callable[[], Sequence[Place]],
+        replicas: Callable[[], Sequence[Set[str]]] = tuple,
+    ) -> None:
+        self._containers, self._endpoints, self._pods, self._replicas = containers, set(endpoints), pods, replicas
         self._attached: dict[tuple[str, str], _Attached] = {}
         self._faults: dict[int, _Fault] = {}
         self._services: dict[str, set[str]] = {}
@@ -70,11 +86,17 @@ class PodNetwork:
         self._lock = threading.RLock()
         self._pool = ThreadPoolExecutor(_STARTS_AT_ONCE, "network agent")
 
+    @property
+    def endpoints(self) -> Set[str]:
+        """A replica remains one after a scale-down, because a fault may just have selected it."""
+        self._endpoints = self._endpoints.union(*self._replicas())
+        return self._endpoints
+
     def prepare(self) -> None:
         """A container cannot be removed from a pod, so only `start_agents` and `apply` add one, where it is needed."""
 
-    def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> None:
-        fault = _Fault(impairments, seed, dict.fromkeys(impairments, PacketCounts()))
+    def apply(self, owner: int, impairments: Mapping[Route, Impairment], seed: int = 0) -> int:
+        fault = _Fault(impairments, seed, dict.fromkeys(impairments, PacketCounts()), self._replicas())
         if unknown := fault.ends - self.endpoints:
             raise TargetError(f"network faults act between pods, and {min(unknown)} is not one")
         self.start_agents(fault.ends)
@@ -86,6 +108,7 @@ class PodNetwork:
             if fault.failure:
                 self.withdraw(owner)
         threading.Thread(target=self._follow, args=(owner,), name="network fault", daemon=True).start()
+        return int(fault.began_s * 1e9)
 
     def counts(self, owner: int) -> Mapping[Route, PacketCounts]:
         with self._lock:
@@ -163,6 +186,8 @@ class PodNetwork:
     def _configure(self, *, for_counts: bool = False) -> None:
         """Bring the rules of all running agents up to date. Errors go to the faults concerned."""
         places = self._places()
+        for fault in self._faults.values():
+            fault.extend_to(self._replicas())
         current = {place.key: place for place in places}
         for key, one in [(key, one) for key, one in self._attached.items() if one.agent.done()]:
             if one.agent.exception() or one.agent.result().failure or key not in current:

@@ -62,6 +62,18 @@ def backends_of(services: Sequence[Object], pods: Sequence[Object], places: Sequ
     return found
 
 
+def routes_for_added(name: str, replicas: Set[str], impairments: Mapping[Route, Impairment]) -> dict[Route, Impairment]:
+    """Extend a fault to a replica that was added to `replicas`. It is treated like the least affected of them."""
+    counts = {replica: sum(replica in route for route in impairments) for replica in sorted(replicas)}
+    models = [replica for replica, count in counts.items() if count == min(counts.values())]
+    return {
+        Route(*(name if end == model else end for end in route)): impairment
+        for model in models
+        for route, impairment in impairments.items()
+        if model in route and name not in route
+    }
+
+
 def paths_at(
     here: Place,
     faults: Mapping[int, Mapping[Route, Impairment]],

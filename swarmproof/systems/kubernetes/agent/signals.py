@@ -149,7 +149,7 @@ def _members(injection: Injection) -> Sequence[PodMember]:
 
 def _processes(injection: Injection, member: PodMember) -> PodProcesses:
     target = next(one for one in injection.targets if member in one.members)
-    return cast("WorkloadTarget", target).stack.agents.processes[member.name]
+    return cast("WorkloadTarget", target).stack.agents.processes_of(member)
 
 
 def _running_pod(member: PodMember) -> Pod:

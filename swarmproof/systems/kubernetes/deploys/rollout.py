@@ -42,6 +42,15 @@ def permissions_for(definition: Definition, name: str, version: Version) -> list
     return needed
 
 
+def containers_without_migration(definition: Definition, name: str, version: Version) -> list[str]:
+    """Those that a migration's pod lacks. Any of them could be a worker, which must not run a second time."""
+    if not _has_job(version):
+        return []
+    template = definition.of_kind(definition.workloads[name].kind)[name]["spec"]["template"]
+    changed = _container_in(template, version.container)
+    return [container["name"] for container in template["spec"]["containers"] if container is not changed]
+
+
 class PodRollout(ByController):
     def __init__(self, stack: "Stack", workload: Workload, version: Version, site: Site) -> None:
         super().__init__(version, site)
@@ -94,6 +103,7 @@ class PodRollout(ByController):
             expecting.enter_context(self._workload.rolling_out())
             self._pods |= {pod.uid: pod for pod in self._workload.pods}
             self._asked = self._replace(body, template)
+            self.requested_ns = self._namespace.last_sent_ns
             self._expecting, self._wants_new = expecting.pop_all(), is_new
         return f"the {self._workload.spec.kind} has a new pod template (generation {_generation(self._asked)})"
 

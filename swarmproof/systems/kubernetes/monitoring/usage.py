@@ -34,7 +34,9 @@ def read_quantity(text: str) -> float:
 class Meter:
     """The sampler wants CPU time since the last start, so the latest rate is integrated over time."""
 
-    def __init__(self, cluster: Cluster, namespace: Namespace, slots: Sequence[Slot], closed: threading.Event) -> None:
+    def __init__(
+        self, cluster: Cluster, namespace: Namespace, slots: Callable[[], Sequence[Slot]], closed: threading.Event
+    ) -> None:
         self._cluster, self._namespace, self._slots, self._closed = cluster, namespace, slots, closed
         self._figures: dict[str, _Figures] = {}
         #: Those from before the load, which would pass for measurements of it until they are renewed.
@@ -47,7 +49,7 @@ class Meter:
         for source in (self._from_metrics_api, self._from_kubelets):
             if self._poll(source):
                 self._has_source, self._idle = True, self._figures
-                for slot in self._slots:
+                for slot in self._slots():
                     slot.measure = self._measure
                 threading.Thread(target=self._follow, args=(source,), name="pod-usage", daemon=True).start()
                 return
@@ -91,7 +93,7 @@ class Meter:
             yield pod["metadata"]["name"], _Figures(cores, int(size))
 
     def _from_kubelets(self) -> Iterator[tuple[str, _Figures]]:
-        pods = [pod for slot in self._slots if (pod := slot.pod)]
+        pods = [pod for slot in self._slots() if (pod := slot.pod)]
         uids: Collection[str] = {pod.uid for pod in pods}
         for node in sorted({pod.body["spec"].get("nodeName", "") for pod in pods} - {""})[:_MAX_NODES]:
             summary = self._cluster.read(f"/api/v1/nodes/{node}/proxy/stats/summary", {"only_cpu_and_memory": True})

@@ -4,7 +4,7 @@ import json
 
 from swarmproof.running.plan.schema import load_plan
 from swarmproof.running.search.explore.candidates import candidates_of
-from swarmproof.systems.kubernetes.agent.routes import OTHER_POD, Place, backends_of, paths_at
+from swarmproof.systems.kubernetes.agent.routes import OTHER_POD, Place, backends_of, paths_at, routes_for_added
 from swarmproof.targets.network.packets import Impairment, Route
 from tests.systems.kubernetes import peers
 
@@ -57,6 +57,11 @@ def test_a_service_that_also_leads_to_other_pods_is_not_cut():
     behind = backends_of([service], pods, [WEB, DB1, DB2])[SERVICE]
     assert behind == {"db1", "db2", OTHER_POD}
     assert (0, WEB.address, SERVICE) not in paths(WEB, to(CUT, "db1", "db2"), behind=behind)
+
+
+def test_an_added_replica_joins_only_a_fault_on_its_whole_workload():
+    assert routes_for_added("db3", {"db1", "db2"}, to(CUT, "db1", "db2")) == to(CUT, "db3")
+    assert routes_for_added("db3", {"db1", "db2"}, to(CUT, "db1")) == {}
 
 
 def test_explore_tries_pod_faults_and_cuts_only_the_ways_that_a_workload_names(tmp_path):

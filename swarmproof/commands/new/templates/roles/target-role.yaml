@@ -10,6 +10,8 @@ rules:
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [services], verbs: [list] }
   - { apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, list, watch] }
+  # Without this, what a Service leads to is estimated from the pods' labels.
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
   # Only for load through an Ingress.
   - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] }
   # Only for CPU and memory in the report.
