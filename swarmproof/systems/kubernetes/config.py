@@ -29,7 +29,7 @@ from swarmproof.targets.tables import Duration, PathText, TargetTableBase
 #: The tables of one namespace share a stack within each supervisor.
 _stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
 _LISTED: Final = {**RESOURCES, "Service": "services", "Ingress": "ingresses"}
-_ONLY_WITH_MANIFESTS: Final = ("helm_values", "helm_release", "exclude", "external", "pull_secrets", *Choices._fields)
+_ONLY_WITH_MANIFESTS: Final = ("helm_values", "helm_release", "exclude", "external", "pull_with", *Choices._fields)
 
 
 class KubernetesTable(TargetTableBase):
@@ -58,8 +58,8 @@ class KubernetesTable(TargetTableBase):
     """With `manifests`: objects to leave out, as `"Kind/name"` or `"Kind"`."""
     external: list[str] = Field([])
     """With `manifests`: hosts outside the namespace that its pods may use, such as `"mail.tools.svc"`."""
-    pull_secrets: list[str] = Field([], max_length=16)
-    """With `manifests`: registry logins to copy from the cluster for all pods of the run, as `"NAMESPACE/NAME"`."""
+    pull_with: str | list[str] = Field([])
+    """With `manifests`: pull Secrets to copy from the cluster for all pods of the run, as `"NAMESPACE/NAME"`."""
     expose: bool = False
     """With `manifests`: the Services that the plan uses keep their type and restrictions, and may become public."""
     safe_to_copy: list[str] = Field([])
@@ -112,7 +112,7 @@ class KubernetesTable(TargetTableBase):
             definition.fault_image = self.fault_image
             definition.relay, definition.relay_labels = self.relay, self.relay_labels
             definition.excluded = self._excluded
-            definition.pull_secrets = parse_pull_secrets(self.pull_secrets, objects)
+            definition.pull_secrets = parse_pull_secrets(self.pull_with, objects)
             definition.choices = Choices(self.expose, self.safe_to_copy, self.safe_to_omit)
             if self.namespace:
                 definition.live_backends = endpoints.read_backends(definition, cluster.namespace(self.namespace))

@@ -191,7 +191,7 @@ def is_failed_pull(waiting: Object) -> bool:
 
 
 def describe_failed_pull(waiting: Object) -> str:
-    advice = "a private registry needs a pull Secret, which `pull_secrets` copies into a fresh namespace"
+    advice = "a private registry needs a pull Secret, which `pull_with` copies into a fresh namespace"
     return f"cannot pull its image ({_explain(waiting)}); {advice}"
 
 

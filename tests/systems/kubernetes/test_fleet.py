@@ -337,7 +337,7 @@ def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(
     (tmp_path / "web.json").write_text(json.dumps(manifests(python_image)))
     (tmp_path / "plan.toml").write_text(
         f'[[target]]\nkind = "kubernetes"\ncontext = "{CONTEXT}"\nmanifests = ["web.json"]\n'
-        f'pull_secrets = ["{namespace}/{namespace}"]\n'
+        f'pull_with = ["{namespace}/{namespace}"]\n'
         '[load]\nlocustfile = "locustfile.py"\nhost = "http://{web:80}"\nusers = 2\n'
     )
     options = ("--workers=1", f"--kubernetes=image={image}", "--kubernetes=cpu=2m", "--fault=term web @2s")

@@ -1,4 +1,4 @@
-"""The registry logins that a plan names in `pull_secrets`. No other Secret is ever read from the cluster."""
+"""The registry logins that a plan names in `pull_with`. No other Secret is ever read from the cluster."""
 
 import base64
 import json
@@ -30,27 +30,27 @@ class PullSecret(NamedTuple):
         try:
             body = cluster.namespace(self.namespace).get("secrets", self.name)
         except TargetError as error:
-            raise TargetError(f"pull_secrets: cannot read {self}: {error}") from error
+            raise TargetError(f"pull_with: cannot read {self}: {error}") from error
         if body is None:
-            raise TargetError(f"pull_secrets: the namespace {self.namespace} has no Secret {self.name}")
+            raise TargetError(f"pull_with: the namespace {self.namespace} has no Secret {self.name}")
         if (key := _KEYS.get(body["type"])) is None:
-            raise TargetError(f"pull_secrets: {self} has the type {body['type']}, and only registry logins are copied")
+            raise TargetError(f"pull_with: {self} has the type {body['type']}, and only registry logins are copied")
         _hide_credentials(body["data"][key])
         login = {"type": body["type"], "data": {key: body["data"][key]}}
         return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": self.name}, **login}
 
 
-def parse_pull_secrets(references: Sequence[str], objects: Sequence[Object]) -> list[PullSecret]:
+def parse_pull_secrets(references: str | Sequence[str], objects: Sequence[Object]) -> list[PullSecret]:
     """`objects`: the manifests. Errors: ValueError."""
     secrets: dict[str, PullSecret] = {}
-    for reference in references:
+    for reference in [references] if isinstance(references, str) else references:
         if not (match := _REFERENCE.fullmatch(reference)):
-            raise ValueError('pull_secrets: write each as "NAMESPACE/NAME", such as "shop/registry"')
+            raise ValueError('pull_with: write each as "NAMESPACE/NAME", such as "shop/registry"')
         namespace, name = match.groups()
         if name in secrets:
-            raise ValueError(f"pull_secrets: two are called {name}, and a copy keeps its name")
+            raise ValueError(f"pull_with: two are called {name}, and a copy keeps its name")
         if any(body["kind"] == "Secret" and body["metadata"]["name"] == name for body in objects):
-            raise ValueError(f'pull_secrets: the manifests also have a Secret {name}; add "Secret/{name}" to `exclude`')
+            raise ValueError(f'pull_with: the manifests also have a Secret {name}; add "Secret/{name}" to `exclude`')
         secrets[name] = PullSecret(namespace, name)
     return list(secrets.values())
 

@@ -62,7 +62,7 @@ def warnings(definition: Definition) -> Iterator[str]:
         if needed.is_for_pull:
             yield (
                 f"the manifests lack the pull Secret {needed.name} of {users}; "
-                f"to copy it from the cluster, add NAMESPACE/{needed.name} to `pull_secrets`"
+                f"to copy it from the cluster, add NAMESPACE/{needed.name} to `pull_with`"
             )
         else:
             part = f"the key {needed.key} of " if needed.key else ""

@@ -31,7 +31,7 @@ def test_only_the_hooks_of_an_installation_are_created(tmp_path: Path) -> None:
 def test_a_pull_secret_does_not_displace_those_of_a_service_account(tmp_path: Path) -> None:
     account = named("ServiceAccount", "api", imagePullSecrets=[{"name": "vendor"}])
     api = workload("api", pod={"serviceAccountName": "api"})
-    copies = created(plan_with(tmp_path, account, api, target='pull_secrets = ["shop/registry"]'))
+    copies = created(plan_with(tmp_path, account, api, target='pull_with = ["shop/registry"]'))
     pods = [copies[f"Deployment/{name}"]["spec"]["template"]["spec"] for name in ("api", "web")]
     assert [[entry["name"] for entry in pod["imagePullSecrets"]] for pod in pods] == [
         ["vendor", "registry"],
@@ -41,8 +41,8 @@ def test_a_pull_secret_does_not_displace_those_of_a_service_account(tmp_path: Pa
 
 @pytest.mark.parametrize("given", ['"registry"', '"a/registry", "b/registry"', '"shop/login"'])
 def test_an_ambiguous_pull_secret_is_refused(given: str, tmp_path: Path) -> None:
-    with pytest.raises(PlanError, match="pull_secrets"):
-        plan_with(tmp_path, named("Secret", "login"), target=f"pull_secrets = [{given}]")
+    with pytest.raises(PlanError, match="pull_with"):
+        plan_with(tmp_path, named("Secret", "login"), target=f"pull_with = [{given}]")
 
 
 def test_only_what_a_pod_needs_is_reported_as_missing(tmp_path: Path) -> None:
@@ -56,7 +56,7 @@ def test_only_what_a_pod_needs_is_reported_as_missing(tmp_path: Path) -> None:
         env=[{"name": key, "valueFrom": {"secretKeyRef": {"name": "login", "key": key}}} for key in ("a", "b")],
     )
     login = named("Secret", "login", stringData={"a": "1"})
-    plan = plan_with(tmp_path, api, login, target='pull_secrets = ["shop/registry"]')
+    plan = plan_with(tmp_path, api, login, target='pull_with = ["shop/registry"]')
     assert missing(plan.target[0].definition).keys() == {
         Requirement("Secret", "jwt"),
         Requirement("Secret", "login", "b"),
