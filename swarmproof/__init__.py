@@ -32,6 +32,7 @@ Load
 Applications
     Ledger         records the writes of any Locust user and checks that each acknowledged one exists exactly once
     Resource       checks the objects that a script creates, edits and deletes through a REST API, and tries races
+    Endpoint, Field, Pages, Placeholder  describe its requests and fields, where a path does not say enough
     invariant      decorates a function that checks the application's state once, after recovery
 
 Verdicts
@@ -95,17 +96,22 @@ if TYPE_CHECKING:
     from swarmproof.users.websocket.tools import WebSocketToolsUser
     from swarmproof.workloads.invariants.invariant import invariant
     from swarmproof.workloads.ledger.ledger import Ledger
+    from swarmproof.workloads.resources.endpoint import Endpoint, Pages
+    from swarmproof.workloads.resources.fields import Field
     from swarmproof.workloads.resources.resource import Resource
+    from swarmproof.workloads.resources.templates import Placeholder
 
 __all__ = [
     "AnswerResult",
     "CheckResult",
+    "Endpoint",
     "EnvelopeUser",
     "ErrorReply",
     "F00DUser",
     "FastHttpUser",
     "Feed",
     "FeedUsedUp",
+    "Field",
     "FixedRequest",
     "FramedUser",
     "GraphQLWebSocketUser",
@@ -120,7 +126,9 @@ __all__ = [
     "Operation",
     "Outage",
     "OverrideError",
+    "Pages",
     "Percentiles",
+    "Placeholder",
     "PlanError",
     "Push",
     "RaftKvUser",
@@ -188,6 +196,10 @@ _HOMES = {
     "Push": "protocols.calls.messages",
     "Refusal": "protocols.calls.messages",
     "Resource": "workloads.resources.resource",
+    "Endpoint": "workloads.resources.endpoint",
+    "Pages": "workloads.resources.endpoint",
+    "Field": "workloads.resources.fields",
+    "Placeholder": "workloads.resources.templates",
     "StoreUser": "users.store.user",
     "WebSocketClientUser": "users.websocket.library",
     "WebSocketEchoUser": "users.websocket.echo",

@@ -2,8 +2,11 @@
 
 Each is a `resource` event whose value is a dict, and whose "note" is one of:
 
-    plan      {"races": [...], "has_list": bool}, written before the load, so that a missing result is noticed
-    proof     the fields of `ResourceProof` that the checks rely on
+    plan      {"races": [...], "has_list": bool, "unchecked": [[field, why]], "source": "file:line"}, written before
+              the load, so that a missing result is noticed
+    proof     the fields of `ResourceProof` that the checks rely on. If it has "places", the ledger's reads during the
+              load have their values by place, and not by field
+    failure   {"request", "reply", "status"}: the exchange at which the proof failed
     skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
               request. "removes" says that the request is expected to remove the object, unless the event fails
     links     {"mentions": [Mention]}: the objects that a request concerns; it lasts as long as the request
@@ -11,7 +14,8 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
-    list      {"strangers": [{field: digest}], "problem"}: the listed objects that no create is known to have made
+    list      {"strangers": [{field: digest}], "problem", "present", "shown"}: the listed objects that no create is
+              known to have made; and of the objects that the final read found, how many it shows with a unique text
 """
 
 from typing import Any, Final, NamedTuple
@@ -22,6 +26,7 @@ from swarmproof.records.histories.operations import OK
 
 PLAN: Final = "plan"
 PROOF: Final = "proof"
+FAILURE: Final = "failure"
 SKIP: Final = "skip"
 LINKS: Final = "links"
 SEEN: Final = "seen"

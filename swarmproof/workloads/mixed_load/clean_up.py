@@ -27,9 +27,11 @@ from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
 from swarmproof.workloads.mixed_load.objects import GONE, OUR_TEXT
 from swarmproof.workloads.resources.api import Api, Exchange
+from swarmproof.workloads.resources.declaration import RESOURCES
+from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces, ResourceStep
 from swarmproof.workloads.resources.proof import ResourceProof
-from swarmproof.workloads.resources.routes import key_of
+from swarmproof.workloads.resources.routes import Matcher, key_of
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -163,20 +165,24 @@ class _Remover:
     def _delete(self, path: str, name: str) -> str:
         auditor = ResourceProofs.auditors.get(name)
         proof = (auditor and auditor.proof) or ResourceProof()
-        read = self._send("GET", path)
+        routes = RESOURCES[name].routes
+        read = self._send(routes.get(path))
         if read.status in GONE or (read.ok and proof.shows_absence(read)):
             return ""
         if not read.ok:
             return str(read)
         if not OUR_TEXT.search(read.text):
             return "it shows no text of this test, and may be another object"
-        if not (reply := self._send("DELETE", path)).ok:
+        values = routes.shown_ids(read.document) | Matcher(routes).placeholders(path)
+        if lacking := [placeholder for placeholder in routes.delete.names if placeholder not in values]:
+            return f"its read does not show the {lacking[0]} that a DELETE needs"
+        if not (reply := self._send(routes.delete.request(values))).ok:
             return str(reply)
-        again = self._send("GET", path)
+        again = self._send(routes.get(path))
         return f"it is still there, although {reply}" if again.ok and again.document == read.document else ""
 
-    def _send(self, method: str, path: str) -> Exchange:
-        reply = self._api.send(method, path)
+    def _send(self, request: Request) -> Exchange:
+        reply = self._api.exchange(request)
         self._unanswered = 0 if reply.status else self._unanswered + 1
         self._last_status = reply.status or 0
         return reply

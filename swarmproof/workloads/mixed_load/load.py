@@ -3,11 +3,8 @@
 import itertools
 import os
 import random
-import sys
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from functools import partial
-from types import FunctionType
 from typing import Any, ClassVar, Final
 
 from locust import HttpUser, events, task
@@ -16,8 +13,10 @@ from swarmproof.core.redaction import remember_secret
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
 from swarmproof.workloads.mixed_load.objects import Created, Objects, Reference
 from swarmproof.workloads.resources.documents import leaves
+from swarmproof.workloads.resources.endpoint import Endpoint
+from swarmproof.workloads.resources.fields import Field, as_fields
 from swarmproof.workloads.resources.resource import Resource
-from swarmproof.workloads.resources.routes import Routes
+from swarmproof.workloads.resources.routes import Ids, Routes, as_endpoint
 
 #: Of one user and one resource. Each of them costs a final read and a deletion.
 MAX_OBJECTS: Final = 20
@@ -49,13 +48,14 @@ class MixedLoad:
         self,
         path: str,
         *,
-        create: str,
+        create: str | Endpoint,
         body: dict[str, Any],
-        id: str | Sequence[str] = "id",
+        id: Ids = "id",
         parent: Objects | None = None,
-        update: str | None = None,
-        fields: Sequence[str] = (),
-        delete: bool = True,
+        read: str | Endpoint = "GET",
+        update: str | Endpoint | None = None,
+        fields: Sequence[str | Field] = (),
+        delete: bool | str | Endpoint = True,
         **more: Any,
     ) -> Objects:
         """Declare a `Resource`, which also takes `more`, and have the users send its requests.
@@ -63,22 +63,28 @@ class MixedLoad:
         `body` is that of a create. It may hold `TEXT`, `UUID`, any other function without arguments, and `other.ref()`.
         One object of `parent` fills the placeholders of `create`. Raises TypeError or ValueError.
         """
-        method, _, create_path = create.partition(" ")
-        path, create = self._prefix + path, f"{method} {self._prefix}{create_path}"
-        routes = Routes(path, create, id)
+        given = {"read": read, "update": update, "delete": "DELETE" if isinstance(delete, bool) else delete}
+        endpoints = {role: self._prefixed(as_endpoint(role, value, path)) for role, value in given.items() if value}
+        path, create, listing = self._prefix + path, self._prefixed(as_endpoint("create", create)), None
+        if isinstance(more.get("list"), str | Endpoint):
+            listing = as_endpoint("list", more["list"])
+            if not listing.path.startswith(f"{self._prefix}/"):  # up to 0.2.0, it had to have the prefix
+                listing = more["list"] = self._prefixed(listing)
+        routes = Routes(path, create, id, listing=listing, **endpoints)
         if len(routes.scope) != (len(parent.routes.names) if parent else 0):
             raise ValueError(f"{path}: parent= must be the resource whose path has the placeholders of create=")
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
-        objects = Objects(routes, body, parent, update, fields, delete, self._clean_up.existing)
-        more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": objects.example, **more}
+        objects = Objects(routes, body, parent, as_fields(fields), bool(delete), self._clean_up.existing)
+        more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": lambda: body, **more}
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
-        declare = partial(Resource, path, create=create, id=id, update=update, fields=fields, parent=parents, **more)
-        # A resource belongs to the module that calls it, and Locust may run a locustfile twice.
-        objects.name = FunctionType((lambda call: call()).__code__, sys._getframe(1).f_globals)(declare).name
+        objects.name = Resource(path, create=create, id=id, fields=fields, parent=parents, **(more | endpoints)).name
         self._clean_up.add(objects.name)
         self._resources.append(objects)
         return objects
+
+    def _prefixed(self, endpoint: Endpoint) -> Endpoint:
+        return endpoint.at(self._prefix + endpoint.path)
 
     def _log_in(self, client: Any) -> None:
         client.headers.update(self._headers)

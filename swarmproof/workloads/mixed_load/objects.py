@@ -2,22 +2,23 @@
 
 import random
 import re
-import uuid
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from gevent.lock import RLock
 from locust.clients import HttpSession
 from locust.exception import RescheduleTask
 
-from swarmproof.workloads.resources.api import parsed
-from swarmproof.workloads.resources.documents import MISSING, token, value_at, with_value
+from swarmproof.workloads.resources.api import Exchange
+from swarmproof.workloads.resources.documents import MISSING, token, value_at
+from swarmproof.workloads.resources.edits import Edits
+from swarmproof.workloads.resources.endpoint import Endpoint, Request
+from swarmproof.workloads.resources.fields import Field
+from swarmproof.workloads.resources.listing import new_ids
 from swarmproof.workloads.resources.routes import Routes
-
-#: In a body, a new value for each request.
-TEXT: Final[Callable[[], str]] = token
-UUID: Final[Callable[[], str]] = lambda: str(uuid.uuid4())  # noqa: E731
+from swarmproof.workloads.resources.templates import Placeholder, fill, parts_of
 
 _TIMEOUT_S: Final = 30
 #: Ids may be reused, so an object is changed only after a read has shown such a text.
@@ -26,17 +27,17 @@ GONE: Final = (404, 410)
 
 
 class Created(NamedTuple):
-    """One object: its path, the values of its placeholders, and the body and the response of its create."""
+    """One object: its path, the values of its placeholders, its updates, and the response of its create."""
 
     path: str
     values: dict[str, Any]
-    body: dict[str, Any]
+    edits: Edits
     reply: Any
 
 
 @dataclass(frozen=True)
-class Reference:
-    """In a body, a member of the shared object of another resource."""
+class Reference(Placeholder):
+    """In a request, a member of the shared object of another resource."""
 
     target: "Objects"
     member: str | None
@@ -44,7 +45,7 @@ class Reference:
     def value(self, client: Any) -> Any:
         shared = self.target.shared(client)
         if self.member is None:
-            return shared.values[self.target.routes.names[-1]]
+            return str(shared.values[self.target.routes.names[-1]])
         if (value := value_at(shared.reply, self.member)) is MISSING:
             raise ValueError(f"the response that created {shared.path} has no {self.member}")
         return value
@@ -57,8 +58,7 @@ class Objects:
     routes: Routes
     body: dict[str, Any]
     parent: "Objects | None"
-    update_method: str | None
-    fields: Sequence[str]
+    fields: Sequence[Field]
     can_delete: bool
     existing: dict[str, str]
     name: str = ""
@@ -66,18 +66,20 @@ class Objects:
     def __post_init__(self) -> None:
         self._shared: Created | None = None
         self._lock = RLock()
-        self._references = {one: f"reference {at}" for at, one in enumerate(_references_in(self.body))}
+        in_body = [part for part in parts_of(self.body) if isinstance(part, Placeholder)]
+        self._references = [part for part in (*in_body, *self.routes.placeholders) if isinstance(part, Reference)]
+        self.routes.check_placeholders([reference.name for reference in self._references], in_body)
 
     def ref(self, member: str | None = None) -> Reference:
         """In a body, stands for that member of the response that created the shared object; by default for its id."""
-        return Reference(self, member)
+        return Reference(f"{self.name}.ref({member!r})", self, member)
 
     def shared(self, client: Any) -> Created:
         """Return the object that is the parent of others, or that they refer to. No user changes or deletes it."""
         with self._lock:
             self._shared = self._shared or self.create(client)
         if self._shared is None:
-            raise RescheduleTask(f"{self.routes.create_method} {self.routes.create} failed")
+            raise RescheduleTask(f"{self.routes.create.route} failed")
         return self._shared
 
     def forget_shared(self) -> None:
@@ -85,76 +87,64 @@ class Objects:
         self._shared = None
 
     def scope(self, client: Any) -> dict[str, Any]:
-        values = {key: one.value(client) for one, key in self._references.items()}
+        values = {reference.name: reference.value(client) for reference in self._references}
         if self.parent:
             theirs = self.parent.shared(client).values
             values |= zip(self.routes.scope, (theirs[name] for name in self.parent.routes.names), strict=True)
         return values
 
-    def example(self, scope: Mapping[str, Any]) -> Any:
-        def filled(value: Any) -> Any:
-            if isinstance(value, dict):
-                return {name: filled(one) for name, one in value.items()}
-            if isinstance(value, list):
-                return list(map(filled, value))
-            if isinstance(value, Reference):
-                return scope[self._references[value]]
-            return value() if callable(value) else value
-
-        return filled(self.body)
-
     def create(self, client: Any) -> Created | None:
         routes, values = self.routes, self.scope(client)
-        body = self.example(values)
-        if routes.chosen:  # it may come to exist even if the request fails
+        if routes.chosen:
             values[routes.chosen] = token()
-            self.existing[routes.item_path(values)] = self.name
-        response = _send(client, routes.create_method, routes.create, routes.create_path(values), body)
-        if not _is_ok(response):
+        body = fill(self.body, values)
+        if (own_ids := routes.own_ids(body)) is not None:  # it may come to exist even if the request fails
+            self.existing[routes.item_path(values | own_ids)] = self.name
+        reply = _send(client, routes.create, routes.create.request(values, body))
+        if not reply.ok:
             return None
-        assigned = routes.assigned_in(reply := parsed(response.content))
-        if assigned is None or {".", ".."} & set(assigned.values()):
-            raise ValueError(f"the response to {routes.create_method} {routes.create} has no usable id")
-        self.existing[path := routes.item_path(values | assigned)] = self.name
-        return Created(path, values | assigned, body, reply)
+        ids = new_ids(partial(_send, client, routes.listing or routes.read), routes, values, reply)
+        if ids is None and routes.needs_list:  # the reader looks for it after the load
+            return None
+        if ids is None:
+            raise ValueError(f"the response to {routes.create.route} has no usable id")
+        values |= ids
+        self.existing[path := routes.item_path(values)] = self.name
+        edits = Edits(values, body)
+        edits.include(self.fields)
+        return Created(path, values, edits, reply.document)
 
     def read(self, client: Any, one: Created) -> bool | None:
         """Return whether the path still leads to an object of the test; None if the read failed."""
-        response = _send(client, "GET", self.routes.item, one.path)
-        if _is_ok(response):
-            return bool(OUR_TEXT.search(response.text))
-        return False if response.status_code in GONE else None
+        read = _send(client, self.routes.read, self.routes.get(one.path))
+        if read.ok:
+            one.edits.shown = read.document
+            return bool(OUR_TEXT.search(read.text))
+        return False if read.status in GONE else None
 
     def update(self, client: Any, one: Created) -> None:
-        assert self.update_method is not None
-        is_whole = self.update_method == "PUT"
-        body = with_value(one.body if is_whole else {}, random.choice(self.fields), token())
-        if is_whole:
-            one.body.update(body)
-        _send(client, self.update_method, self.routes.item, one.path, body)
+        """Change one field. An update that replaces the object also sets those that have no value yet."""
+        update, current = self.routes.update, one.edits.current
+        assert update is not None
+        fields = {
+            random.choice(self.fields),
+            *(field for field in self.fields if update.is_whole and field not in current),
+        }
+        changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}
+        if _send(client, update, one.edits.request(update, changes)).ok:
+            current.update(changes)
 
     def delete(self, client: Any, one: Created) -> None:
         self.existing.pop(one.path, None)  # first, because another user may get the id before the response is here
         is_deleted = False
         try:
-            is_deleted = _is_ok(_send(client, "DELETE", self.routes.item, one.path))
+            is_deleted = _send(client, self.routes.delete, self.routes.delete.request(one.values)).ok
         finally:
             if not is_deleted:
                 self.existing[one.path] = self.name
 
 
-def _references_in(value: Any) -> Iterator[Reference]:
-    if isinstance(value, dict | list):
-        for one in value.values() if isinstance(value, dict) else value:
-            yield from _references_in(one)
-    elif isinstance(value, Reference):
-        yield value
-
-
-def _send(client: Any, method: str, name: str, path: str, body: Any = None) -> Any:
-    named = {"name": name} if isinstance(client, HttpSession) else {}
-    return client.request(method, path, json=body, allow_redirects=False, timeout=_TIMEOUT_S, **named)
-
-
-def _is_ok(response: Any) -> bool:
-    return bool(200 <= (response.status_code or 0) < 300)
+def _send(client: Any, endpoint: Endpoint, request: Request) -> Exchange:
+    named = {"name": endpoint.path} if isinstance(client, HttpSession) else {}
+    response = client.request(request.method, request.url, **request.arguments(), timeout=_TIMEOUT_S, **named)
+    return Exchange.of(request, response)

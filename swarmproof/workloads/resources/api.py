@@ -3,42 +3,106 @@
 import json
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.data import redact_data
+from swarmproof.workloads.resources.endpoint import Request
 
 #: To connect, and to wait for a response.
 TIMEOUT_S: Final = (5.0, 10.0)
 #: The statuses with which applications answer for a missing object.
 ABSENT: Final = (403, 404, 410)
 _MAX_QUOTED: Final = 200
+#: Of a body in a transcript.
+_MAX_SHOWN: Final = 600
+
+
+@dataclass(frozen=True, slots=True)
+class Transcript:
+    """An exchange as it may be printed and stored: one line for each side, without secrets."""
+
+    request: str
+    reply: str
+    status: int
 
 
 @dataclass(frozen=True, slots=True)
 class Exchange:
     """One request and its response. `status` is 0 if there was none, and `text` is then the error."""
 
-    method: str
-    path: str
-    sent: Any
-    if_match: str
+    request: Request
     status: int
     text: str
-    document: Any
-    etag: str
-    call_ns: int
-    return_ns: int
+    document: Any = None
+    #: Their names are in lowercase.
+    headers: Mapping[str, str] = field(default_factory=dict)
+    call_ns: int = 0
+    return_ns: int = 0
+
+    @classmethod
+    def of(cls, request: Request, response: Any, call_ns: int = 0) -> "Exchange":
+        return_ns, text = time.monotonic_ns(), (response.content or b"").decode(errors="replace")
+        return cls(request, response.status_code or 0, text, parsed(text), headers_of(response), call_ns, return_ns)
+
+    @property
+    def method(self) -> str:
+        return self.request.method
+
+    @property
+    def path(self) -> str:
+        return self.request.path
+
+    @property
+    def sent(self) -> Any:
+        return self.request.body
+
+    @property
+    def etag(self) -> str:
+        return self.headers.get("etag", "")
+
+    @property
+    def location(self) -> str:
+        return self.headers.get("location", "")
 
     @property
     def ok(self) -> bool:
         return 200 <= self.status < 300
 
+    def transcript(self) -> Transcript:
+        """Headers that may hold a login are left out."""
+        headers = self.request.headers
+        request = [self.method, self.request.url]
+        request += [f"({name}: {headers[name]})" for name in ("Content-Type", "If-Match") if name in headers]
+        request += [] if self.sent is None else [json.dumps(redact_data(self.sent))]
+        reply = [str(self.status or "no response:"), f"(Location: {self.location})" if self.location else "", self.text]
+        return Transcript(_line(" ".join(request), _MAX_SHOWN), _line(" ".join(reply), _MAX_SHOWN), self.status)
+
     def __str__(self) -> str:
         """One line without secrets."""
-        text = " ".join(redact(self.text[: 20 * _MAX_QUOTED]).split())[:_MAX_QUOTED]
+        text = _line(self.text, _MAX_QUOTED)
         result = f"returned {self.status}" if self.status else "failed"
         return f"{self.method} {redact(self.path)} {result}" + (f": {text}" if text else "")
+
+
+def _line(text: str, max_chars: int) -> str:
+    return " ".join(redact(text[: 20 * max_chars]).split())[:max_chars]
+
+
+def headers_of(response: Any) -> dict[str, str]:
+    return {str(name).lower(): str(value) for name, value in (response.headers or {}).items()}
+
+
+class Unproved(Exception):
+    """The application did not do what a check would rely on."""
+
+    def __init__(self, what: str, reply: Exchange, next_step: str = "") -> None:
+        if reply.status == 415:
+            next_step = "declare the type of the body with Endpoint(..., media_type=)"
+        super().__init__(Advised(f"{what}: {reply}" if what else str(reply), next_step))
+        self.reply = reply
 
 
 class Api:
@@ -48,22 +112,19 @@ class Api:
         self.session, self.base_url = session, base_url.rstrip("/")
         self.requests = 0
 
-    def send(self, method: str, path: str, body: Any = None, *, if_match: str = "") -> Exchange:
-        headers: Mapping[str, str] = {"If-Match": if_match} if if_match else {}
+    def send(self, method: str, path: str, body: Any = None) -> Exchange:
+        return self.exchange(Request(method, path, body))
+
+    def exchange(self, request: Request) -> Exchange:
         self.requests += 1
-        call_ns = time.monotonic_ns()
+        url, call_ns = self.base_url + request.url, time.monotonic_ns()
         try:
-            response = self.session.request(
-                method, self.base_url + path, json=body, headers=headers, allow_redirects=False, timeout=TIMEOUT_S
-            )
+            response = self.session.request(request.method, url, **request.arguments(), timeout=TIMEOUT_S)
         except OSError as error:  # also those of requests; their texts may quote a URL with a password
-            status, text, etag = 0, type(error).__name__, ""
-        else:
-            status, text = response.status_code, response.content.decode(errors="replace")
-            etag = response.headers.get("ETag", "")
-            if status >= 500:  # some servers now close the connection without saying so
-                self.session.close()
-        return Exchange(method, path, body, if_match, status, text, parsed(text), etag, call_ns, time.monotonic_ns())
+            return Exchange(request, 0, type(error).__name__, call_ns=call_ns, return_ns=time.monotonic_ns())
+        if response.status_code >= 500:  # some servers now close the connection without saying so
+            self.session.close()
+        return Exchange.of(request, response, call_ns)
 
 
 def parsed(text: Any) -> Any:

@@ -23,11 +23,10 @@ from swarmproof.records.histories.operations import OK
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, describe
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from swarmproof.workloads.ledger.readers.reader import Reader
-from swarmproof.workloads.resources.api import Api, Exchange
+from swarmproof.workloads.resources.api import Api, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import (
-    MISSING,
     leaves,
     new_id,
     token,
@@ -35,9 +34,12 @@ from swarmproof.workloads.resources.documents import (
     with_new_tokens,
     with_value,
 )
+from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login
-from swarmproof.workloads.resources.proof import Objects, ResourceProof, Unproved, prove_resource
+from swarmproof.workloads.resources.own_objects import Objects
+from swarmproof.workloads.resources.proof import ResourceProof, prove_resource
 from swarmproof.workloads.resources.routes import Matcher, key_of
+from swarmproof.workloads.resources.templates import Placeholder
 from swarmproof.workloads.resources.turns import TURNS
 
 #: During the load, which may disturb a proof. One more is made after it.
@@ -51,6 +53,8 @@ _MAX_SESSIONS: Final = 32
 #: They get new values in our own objects, because finding unique members by trial could overwrite one of the script.
 #: With other unique members, the proof fails and asks for `example=`.
 _NAMES: Final = ("name", "slug")
+#: So many creates whose objects the list did not show during the load are looked up again.
+_MAX_UNLISTED: Final = 200
 _REFUSALS: Final = (400, 409, 422, 500)
 
 
@@ -73,6 +77,7 @@ class Auditor:
         self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)
         #: The first successful creates that were reported: the ref, the scope and the body.
         self._examples: list[tuple[str, dict[str, Any], Any]] = []
+        self._unlisted: list[tuple[str, dict[str, Any], Any]] = []
         self._given_scope: dict[str, Any] | None = None
         self._given_login: Login | None = None
         self._renews_all = False
@@ -87,7 +92,7 @@ class Auditor:
         self._can_read: set[tuple[Login, Login | None]] = set()
         self._borrowed: set[str] = set()
         #: The keys of the objects that a final read showed, and swarmproof's own objects.
-        self._present: dict[str, None] = {}
+        self.present: dict[str, None] = {}
         self._own: list[Objects] = []
 
     def receive(self, values: dict[str, Any]) -> None:
@@ -98,6 +103,9 @@ class Auditor:
             cert = tuple(cert) if isinstance(cert, list) else cert
             login = Login(base_url, tuple(map(tuple, headers)), tuple(map(tuple, query)), verify, cert, is_http2)
             insort(self._logins[ref[:_USER_LENGTH]], (ref, login), key=lambda pair: pair[0])
+        elif "unlisted" in values:
+            if len(self._unlisted) < _MAX_UNLISTED:
+                self._unlisted.append((ref, values["scope"], json.loads(values["unlisted"])))
         elif len(self._examples) < _MAX_PROOFS:
             self._examples.append((ref, values["scope"], json.loads(values["body"])))
 
@@ -112,7 +120,7 @@ class Auditor:
     def _log_in(self, function: Callable[[Any], Any], learned: Login) -> Login:
         with covered(), self.client(learned._replace(headers=(), query=())) as client:
             function(client)
-            sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create))
+            sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create.path))
         headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
         query = tuple(dict(client.params).items())
         return Login(client.base_url, headers, query, client.verify or False, client.cert, learned.is_http2)
@@ -147,10 +155,13 @@ class Auditor:
             return self.declared.example(dict(scope))
         if not isinstance(body := with_new_tokens(self._example()[2]), dict):
             raise BrokenReader(Advised("the script's creates have no JSON object as their body", "pass example="))
+        routes = self.declared.routes
         # If the server upserts, a repeated id or name would overwrite the script's object.
         for name, value in leaves(body):
-            may_be_unique = self._renews_all and (name in self.declared.fields or name.endswith(_NAMES))
-            if name in self.declared.routes.ids:
+            may_be_unique = self._renews_all and (self.declared.checks(name) or name.endswith(_NAMES))
+            if routes.chosen and value_at(self._example()[2], name) == self._example()[1][routes.chosen]:
+                body = with_value(body, name, Placeholder(routes.chosen))
+            elif any(name == source.name for source in routes.ids.values()):
                 body = with_value(body, name, new_id(value))
             elif isinstance(value, str) and (may_be_unique or name.rpartition(".")[2] in _NAMES):
                 body = with_value(body, name, token())
@@ -183,7 +194,7 @@ class Auditor:
             self._attempt.join(within_s)
             self._attempt.kill(block=False)
         own = (path for objects in self._own for path in objects.alive)
-        return [*map(self.declared.routes.path_of, self._present), *own]
+        return [*map(self.declared.routes.path_of, self.present), *own]
 
     def prove(self, reader: Reader) -> bool:
         """Start an attempt, which waits for its turn. Returns whether no further one is needed."""
@@ -199,6 +210,16 @@ class Auditor:
         if self._attempt is not None:
             self._attempt.join()
         self._prove(is_last=True)
+        if self.proof is not None:
+            self._find_unlisted()
+
+    def _find_unlisted(self) -> None:
+        routes = self.declared.routes
+        for ref, scope, body in self._unlisted:
+            for login in self._logins_of(ref)[-1:]:
+                if ids := listed_ids(login.send, routes, scope, body):
+                    LedgerLog(self.log, self.name).assign(ref, key_of(routes.item_path(scope | ids)))
+        self.log.flush()
 
     def _prove(self, *, is_last: bool) -> None:
         declared = self.declared
@@ -208,7 +229,7 @@ class Auditor:
             self._proofs += 1
             try:
                 with self.objects(self.own_login(), self.scope()) as objects:
-                    proof = prove_resource(objects, declared.fields, declared.update)
+                    proof = prove_resource(objects, declared.fields)
             except Exception as error:  # from the script's functions
                 proof = ResourceProof(describe(error))
         if proof.ok:
@@ -218,8 +239,18 @@ class Auditor:
         if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
             self.failure = Advised(self.failure, "if the script's first body cannot be sent again, pass example=")
             self._renews_all = True
+        failure = Advised.of(self.failure)
+        self.failure = Advised(failure.sentence, f"{failure.next_step or 'check the declaration'} ({declared.source})")
         if is_last:
             self.phase.say(f"resource {self.name}: not proved: {self.failure}")
+            self._show(proof.failure_exchange)
+            if proof.failure_exchange:
+                self.note(notes.FAILURE, **asdict(proof.failure_exchange))
+
+    def _show(self, exchange: Transcript | None) -> None:
+        if exchange:
+            self.phase.say(f"resource {self.name}:   request: {exchange.request}")
+            self.phase.say(f"resource {self.name}:   reply:   {exchange.reply}")
 
     def _accept(self, proof: ResourceProof) -> None:
         self.proof = proof
@@ -229,7 +260,8 @@ class Auditor:
         what = [f"{one}{fields}" if one == "update" else one for one in proof.operations]
         self.phase.say(f"resource {self.name}: proved {'; '.join(what)} ({proof.requests} requests)")
         for name, why in (proof.dropped | proof.unproved).items():
-            self.phase.say(f"resource {self.name}: dropped {name}: {why}")
+            self.phase.say(f"resource {self.name}: dropped {name}: {why} ({self.declared.source})")
+            self._show(proof.exchanges.get(name))
 
     def prepare(self, reader: Reader, writes: Sequence[Write]) -> None:
         """Begin a read of these writes."""
@@ -263,9 +295,8 @@ class Auditor:
             read = self._get(login, key)
             if self.proof.shows_object(read):
                 self._can_read.add((login, creator))
-                self._present[key] = None
-                values = {name: value_at(read.document, name) for name in self.declared.fields}
-                return {name: value for name, value in values.items() if value is not MISSING}
+                self.present[key] = None
+                return {field.name: self.proof.value(read, field.name) for field in self.declared.fields}
             login.hide_secrets()
             if not self.proof.shows_absence(read):
                 errors.append(Advised(str(read), "log in with login=" if read.status in (401, 403) else ""))
@@ -285,11 +316,12 @@ class Auditor:
         self._apis[login] = api  # the latest comes last
         if len(self._apis) > _MAX_SESSIONS:
             self._apis.pop(next(iter(self._apis))).session.close()
-        read = api.send("GET", path := self.declared.routes.path_of(key))
+        routes = self.declared.routes
+        read = api.exchange(routes.get(routes.path_of(key)))
         if read.status == 200:
             with self._lock:  # a control object may have had this id for a moment
                 if key in self._borrowed:
-                    return api.send("GET", path)
+                    return api.exchange(routes.get(read.path))
         return read
 
     def _why_blind(self, login: Login, creator: Login, key: str) -> str:

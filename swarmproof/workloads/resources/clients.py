@@ -5,10 +5,13 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
+from urllib.parse import urlencode
 
 from gevent import getcurrent
 
+from swarmproof.workloads.resources import media
 from swarmproof.workloads.resources.api import parsed
+from swarmproof.workloads.resources.endpoint import Endpoint
 
 WRITING: Final = ("POST", "PUT", "PATCH", "DELETE")
 
@@ -24,7 +27,8 @@ class Call:
     origin: str
     prefix: str
     path: str
-    has_query: bool
+    #: Encoded, with the `params` of the call.
+    query: str
 
     def body(self) -> Any:
         """Return the JSON body, or None if it has another or none. Streams are left unread."""
@@ -36,8 +40,26 @@ class Call:
         except (TypeError, ValueError):  # the client will say so
             return None
 
+    def members(self, endpoint: Endpoint | None) -> Any:
+        """Return the body as a plain object, also from a form or a JSON Patch if the endpoint is declared as one."""
+        body = self.body()
+        if endpoint and endpoint.is_form and body is None and not self.arguments.get("files"):
+            return media.from_form(encoded(self.arguments.get("data"))) or None
+        return media.from_json_patch(body) if endpoint and endpoint.is_json_patch and isinstance(body, list) else body
+
     def document(self, response: Any) -> Any:
         return None if self.arguments.get("stream") or not response.status_code else parsed(response.content)
+
+
+def encoded(given: Any) -> str:
+    """Return the `params` or `data` of a call as the client sends them; "" for a stream."""
+    if isinstance(given, str | bytes):
+        return given if isinstance(given, str) else given.decode(errors="replace")
+    pairs = given.items() if isinstance(given, Mapping) else given if isinstance(given, list | tuple) else ()
+    try:
+        return urlencode([(name, value) for name, value in pairs if value is not None], doseq=True)
+    except (TypeError, ValueError):  # the client will say so
+        return ""
 
 
 #: The greenlets whose traffic is accounted for.

@@ -1,10 +1,11 @@
 """The validated arguments of a `Resource`."""
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from swarmproof.workloads.ledger.ledger import Ledger
+from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.routes import Routes
 
 
@@ -14,12 +15,12 @@ class Declaration:
 
     ledger: Ledger
     routes: Routes
-    fields: tuple[str, ...]
-    update: str | None
+    fields: tuple[Field, ...]
     #: It takes the scope.
     example: Callable[[dict[str, Any]], Any] | None
     scope: Callable[[Any], Any] | None
-    listing: Callable[[Any], Iterable[Any]] | str | None
+    #: A function as `list=`. A request is in `routes`.
+    listing: Callable[[Any], Iterable[Any]] | None
     login: Callable[[Any], Any] | None
     races: bool
     #: By member, the path of the parent that it names; None if they are not declared.
@@ -27,6 +28,18 @@ class Declaration:
     #: Requests, such as "POST /notes/{id}/archive", and members of edits.
     removed_by: tuple[str, ...] = ()
     harmless: tuple[str, ...] = ()
+    #: By field that is not checked, why not.
+    unchecked: Mapping[str, str] = field(default_factory=dict)
+    #: Such as "locustfile.py:12".
+    source: str = ""
+
+    @property
+    def has_list(self) -> bool:
+        return bool(self.listing or self.routes.listing)
+
+    def checks(self, member: str) -> bool:
+        """Return whether a member of a create or an update is a field, or a part of one."""
+        return any(f"{member}.".startswith((f"{item.name}.", f"{item.in_update}.")) for item in self.fields)
 
 
 #: By name.

@@ -21,12 +21,38 @@ def token() -> str:
 
 
 def value_at(document: Any, path: str) -> Any:
-    """Return MISSING if the document has no such member."""
+    """Return MISSING if the document has no such member. "0" names the item of a list that has only one."""
     for name in path.split("."):
-        if not isinstance(document, dict) or name not in document:
-            return MISSING
-        document = document[name]
+        document = _children(document).get(name, MISSING)
     return document
+
+
+def _children(value: Any) -> dict[str, Any]:
+    if isinstance(value, list) and len(value) == 1 and isinstance(value[0], dict):
+        return {"0": value[0]}
+    return value if isinstance(value, dict) else {}
+
+
+def members(document: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield the dotted path and the value of all that `value_at` can reach, including objects."""
+    for name, value in _children(document).items():
+        yield f"{prefix}{name}", value
+        if isinstance(value, dict | list) and prefix.count(".") < _MAX_DEPTH:
+            yield from members(value, f"{prefix}{name}.")
+
+
+def name_of(path: str) -> str:
+    """Return its last part, in a form that is the same for `due_at` and `dueAt`."""
+    return path.rpartition(".")[2].replace("_", "").replace("-", "").lower()
+
+
+def is_object(document: Any) -> bool:
+    return isinstance(document, dict) or bool(_children(document))
+
+
+def is_empty(document: Any) -> bool:
+    """Return whether it is at most an envelope, such as `[]` or `{"data": null}`."""
+    return not any(value for _, value in leaves({"": document}))
 
 
 def with_value(document: Any, path: str, value: Any) -> dict[str, Any]:
@@ -48,6 +74,14 @@ def leaves(document: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
             yield from leaves(value, f"{prefix}{name}.")
         else:
             yield f"{prefix}{name}", value
+
+
+def marker(before: Any, after: Any) -> dict[str, Any]:
+    """Return the flags that a soft delete has switched and the members that it has set, with their former values."""
+    old = dict(members(before))
+    new = {path: value for path, value in members(after) if not is_object(value)}
+    changed = {path: old.get(path) for path, value in new.items() if old.get(path) != value}
+    return {path: value for path, value in changed.items() if value is None or isinstance(value, bool)}
 
 
 def trait_of(member: str, value: Any) -> str:

@@ -5,7 +5,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any, Final
 
 from swarmproof.records.histories.entry_values import MAX_FIELDS
-from swarmproof.workloads.resources.documents import other_value
+from swarmproof.workloads.resources.documents import name_of, other_value
 
 #: The proof takes two requests for each.
 MAX_VALUES: Final = 10
@@ -42,6 +42,10 @@ class Field:
     @property
     def in_update(self) -> str:
         return self.update or self.name
+
+    def may_be_at(self, path: str) -> bool:
+        """Return whether a member of a response has its declared place, or else its name."""
+        return path == self.read if self.read else name_of(path) in (name_of(self.name), name_of(self.in_update))
 
     def after(self, current: Any, step: int = 1) -> Any:
         """Return a value that differs from the current one, and from that of another step while there are enough."""

@@ -2,33 +2,29 @@
 
 import itertools
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
 
 from gevent.lock import RLock
 
 from swarmproof.core.advice import Advised
+from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.entry_values import digest_of, token_of
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.workloads.invariants.invariant import InvariantFinalReader
-from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
+from swarmproof.workloads.ledger.readers.read_client import describe
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader
 from swarmproof.workloads.resources.auditor import Auditor
 from swarmproof.workloads.resources.declaration import RESOURCES, Declaration
-from swarmproof.workloads.resources.documents import is_token, leaves, value_at
+from swarmproof.workloads.resources.duplicates import record_list
 from swarmproof.workloads.resources.logins import mail
 from swarmproof.workloads.resources.races import Budget, Race, RaceResult
-from swarmproof.workloads.resources.routes import key_of
 from swarmproof.workloads.resources.turns import TURNS
 
 _PROCESS: Final = "resource-reads"
-#: So many objects of a list are looked at, and so many that no create accounts for are recorded.
-_MAX_LISTED: Final = 200_000
-_MAX_STRANGERS: Final = 5000
 
 
 class ResourceStep(FinalReader):
@@ -55,7 +51,9 @@ class ResourceProofs(ResourceStep):
             mail().receivers[name] = auditor.receive
             LedgerLog(log, name).declare_edits(reads_may_be_stale=True)
             races = list(notes.RACE_KINDS) if declared.races else []
-            auditor.note(notes.PLAN, races=races, has_list=declared.listing is not None, has_links=True)
+            unchecked = [[redact(name), redact(why)] for name, why in declared.unchecked.items()]
+            plan = {"races": races, "has_list": declared.has_list, "unchecked": unchecked, "source": declared.source}
+            auditor.note(notes.PLAN, **plan, has_links=True)
 
     def read(self) -> None:
         for auditor in self.auditors.values():
@@ -72,8 +70,8 @@ class ResourceRaces(ResourceStep):
         try:
             for auditor in auditors:
                 auditor.close()
-                if auditor.proof and auditor.declared.listing is not None:
-                    _read_list(auditor)
+                if auditor.proof and auditor.declared.has_list:
+                    record_list(auditor)
             raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
             budget = Budget(len(raced) * len(notes.RACE_KINDS))
             for auditor, race in itertools.product(raced, notes.RACE_KINDS):
@@ -93,51 +91,10 @@ def _race(auditor: Auditor, race: str, budget: Budget) -> RaceResult:
     try:
         login = auditor.own_login()
         with auditor.objects(login, auditor.scope()) as objects, (second := login.api()).session:
-            return Race(race, objects, second, auditor.proof, auditor.declared.ledger.within_s).run(budget.next_race())
+            within_s, fields = auditor.declared.ledger.within_s, auditor.declared.fields
+            return Race(race, objects, second, auditor.proof, within_s, fields=fields).run(budget.next_race())
     except Exception as error:  # from the script's functions
         return RaceResult(race, problem=describe(error))
-
-
-def _read_list(auditor: Auditor) -> None:
-    """Record the tokens of the listed objects whose ids no create returned."""
-    declared, problem = auditor.declared, ""
-    strangers: dict[str | int, dict[str, str]] = {}
-    known = {key.rpartition("/")[2] for key in auditor.refs}
-    id_path = declared.routes.ids[-1] if declared.routes.ids else declared.routes.names[-1]
-    try:
-        with auditor.client(auditor.own_login()) as client:
-            for row in itertools.islice(_rows(auditor, client), _MAX_LISTED):
-                if not isinstance(row, dict) or type(name := _member(row, id_path)) not in (str, int):
-                    raise BrokenReader(f"list= must give objects that have their {id_path}")
-                if key_of(str(name)) not in known and len(strangers) < _MAX_STRANGERS:
-                    values = {field: _member(row, field) for field in declared.fields}
-                    strangers[name] = {
-                        field: digest_of(token_of(one)) for field, one in values.items() if is_token(one)
-                    }
-    except Exception as error:
-        problem = describe(error)
-    auditor.note(notes.LIST, strangers=list(filter(None, strangers.values())), problem=problem)
-
-
-def _member(row: dict[str, Any], path: str) -> Any:
-    """The rows of a list often lack the envelope of a single object, such as "data"."""
-    first, _, rest = path.partition(".")
-    return value_at(row, rest if rest and first not in row else path)
-
-
-def _rows(auditor: Auditor, client: Any) -> Iterable[Any]:
-    listing = auditor.declared.listing
-    if not isinstance(listing, str):
-        assert listing is not None
-        return listing(client)
-    path = listing.removeprefix("GET ")
-    for name, value in auditor.scope().items():
-        path = path.replace(f"{{{name}}}", str(value))
-    document = client.get(path).json()
-    lists = [document] if isinstance(document, list) else [one for _, one in leaves(document) if isinstance(one, list)]
-    if len(lists) != 1:
-        raise BrokenReader(f"GET {path} did not return one list; pass a function as list=")
-    return lists[0]
 
 
 def register(declared: Declaration) -> None:

@@ -19,6 +19,7 @@ from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.clients import Call, covered
+from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.turns import TURNS
 
 _MESSAGE: Final = "swarmproof-resource"
@@ -64,6 +65,16 @@ class Login(NamedTuple):
         verify = verify if isinstance(verify, bool) else str(verify)
         return cls(base_url, tuple(kept), query, verify, cert, getattr(response, "http_version", "") == "HTTP/2")
 
+    def without(self, *endpoints: Endpoint | None) -> "Login":
+        """What is declared for one endpoint is no part of the login."""
+        declared = list(filter(None, endpoints))
+        headers = {name.lower() for endpoint in declared for name in endpoint.headers}
+        query = {name for endpoint in declared for name in endpoint.query}
+        return self._replace(
+            headers=tuple(pair for pair in self.headers if pair[0] not in headers),
+            query=tuple(pair for pair in self.query if pair[0] not in query),
+        )
+
     def apply(self, session: requests.Session) -> None:
         session.headers.update(dict(self.headers))
         session.params, session.verify, session.cert = dict(self.query), self.verify, self.cert
@@ -75,9 +86,9 @@ class Login(NamedTuple):
             use_prior_knowledge(session, self.base_url)
         return Api(session, self.base_url)
 
-    def get(self, path: str) -> Exchange:
+    def send(self, request: Request) -> Exchange:
         with (api := self.api()).session:
-            return api.send("GET", path)
+            return api.exchange(request)
 
     def hide_secrets(self) -> None:
         """A server's reply, which reports quote, may repeat them."""

@@ -5,23 +5,27 @@ login can still read when the first is absent. A third shows whether ids are reu
 learn whether a DELETE notices that its object is missing. The caller cleans up what remains.
 """
 
-import time
-from collections.abc import Callable, Mapping, Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
-from swarmproof.workloads.resources.api import ABSENT, Api, Exchange
+from swarmproof.core.redaction import redact
+from swarmproof.workloads.resources.api import ABSENT, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.documents import (
     MISSING,
+    is_empty,
+    is_object,
     is_token,
     leaves,
-    other_value,
-    token,
+    marker,
+    members,
     value_at,
-    with_value,
 )
-from swarmproof.workloads.resources.routes import Routes
+from swarmproof.workloads.resources.fields import Field, as_fields
+from swarmproof.workloads.resources.own_objects import Object, Objects
+from swarmproof.workloads.resources.places import Places, places_of
+from swarmproof.workloads.resources.vetting import Vetting
 
 CREATE: Final = "create"
 READ: Final = "read"
@@ -38,13 +42,6 @@ NOT_ABSENT: Final = "a deleted object does not look absent"
 #: It fits a signed 32-bit column.
 _FAR_ID: Final = 2_147_480_021
 _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
-#: With `within_s`, a read is repeated so often until it shows the latest request.
-_POLLS: Final = 10
-#: A request that meets a passing failure is sent again after each of these pauses.
-RETRY_PAUSES_S: Final = (0.1, 0.4)
-#: The server has not acted; and it may have, so that a second create or DELETE could concern another object.
-_BUSY: Final = (429, 503)
-_FAILING: Final = (500, 502, 504)
 
 
 @dataclass
@@ -54,14 +51,20 @@ class ResourceProof:
     #: Why the resource cannot be checked, with the server's reply; and the status of that reply, 0 if there was none.
     failure: str = ""
     failure_status: int = 0
+    failure_exchange: Transcript | None = None
+    #: For a dropped field and for DELETE, the exchange that shows why.
+    exchanges: dict[str, Transcript] = field(default_factory=dict)
     #: Of CREATE, READ, UPDATE and DELETE; and for the others, why not.
     operations: list[str] = field(default_factory=list)
     unproved: dict[str, str] = field(default_factory=dict)
-    #: "PATCH" or "PUT", if UPDATE is proved.
+    #: The method, if UPDATE is proved.
     update: str | None = None
     #: The fields that read back, and the reason for each other one.
     fields: list[str] = field(default_factory=list)
     dropped: dict[str, str] = field(default_factory=dict)
+    #: By field, its dotted path in a read; and for one that a read may omit, the value that this stands for.
+    places: dict[str, str] = field(default_factory=dict)
+    omitted: dict[str, Any] = field(default_factory=dict)
     #: The fields of which an update succeeded without moving the object, whether or not they were dropped.
     accepted: list[str] = field(default_factory=list)
     #: The dropped fields whose update succeeded without effect, and those whose update moved the object.
@@ -73,6 +76,8 @@ class ResourceProof:
     #: sets, with their values in an object that is not deleted.
     absent_status: int | None = None
     deleted_marker: dict[str, Any] = field(default_factory=dict)
+    #: Such a read gets 200 and an empty list or envelope.
+    absent_is_empty: bool = False
     reuses_ids: bool = False
     #: A DELETE of a missing object is refused, so one that succeeds shows that its object still existed.
     delete_needs_object: bool = False
@@ -87,252 +92,231 @@ class ResourceProof:
 
     def shows_absence(self, read: Exchange) -> bool:
         """Return whether a read says that there is no such object. Believe it only if a control object is readable."""
+        if self.absent_is_empty and read.status == 200:
+            return read.document is not None and is_empty(read.document)
         if self.deleted_marker and read.status == 200:
-            shown = dict(leaves(read.document))
+            shown = dict(members(read.document))
             return all(shown.get(path) != alive for path, alive in self.deleted_marker.items())
         return read.status in (404, 410) or 200 != read.status == self.absent_status
 
     def shows_object(self, read: Exchange) -> bool:
-        return read.status == 200 and isinstance(read.document, dict) and not self.shows_absence(read)
+        return read.status == 200 and is_object(read.document) and not self.shows_absence(read)
+
+    def value(self, read: Exchange, name: str) -> Any:
+        """Return what a read shows for a field."""
+        shown = value_at(read.document, self.places.get(name, name))
+        return self.omitted.get(name) if shown is MISSING else shown
 
 
-def prove_resource(objects: "Objects", fields: Sequence[str], update: str | None = None) -> ResourceProof:
-    """Prove one resource with about 13 requests, and two for each field. Raises only what its `example` raises."""
-    prover = _Prover(objects, update)
-    try:
-        prover.prove(fields)
-    except Unproved as error:
-        prover.result.failure, prover.result.failure_status = error.args[0], error.reply.status
-    prover.result.requests = objects.api.requests
-    return prover.result
+def prove_resource(
+    objects: Objects, fields: Sequence[str | Field], update: str | None = None, *, vet_values: bool = False
+) -> ResourceProof:
+    """Prove one resource with about 13 requests, and two for each field or value. Raises only what `example` raises.
 
-
-class Unproved(Exception):
-    """The application did not do what a check would rely on."""
-
-    def __init__(self, what: str, reply: Exchange, next_step: str = "") -> None:
-        super().__init__(Advised(f"{what}: {reply}" if what else str(reply), next_step))
-        self.reply = reply
-
-
-@dataclass
-class Object:
-    """An object of swarmproof's own. `body` is the whole of what was sent, and `read` its latest read."""
-
-    values: dict[str, Any]
-    path: str
-    body: Any
-    read: Exchange
-
-
-class Objects:
-    """Creates, edits and deletes swarmproof's own objects. No other object is ever changed.
-
-    `example()` returns a new JSON body for a create, and `scope` fills the placeholders of the create path.
+    `vet_values`: nobody has declared that the `values` of the fields are harmless.
     """
-
-    def __init__(
-        self, api: Api, routes: Routes, example: Callable[[], Any], scope: Mapping[str, Any], within_s: float | None
-    ) -> None:
-        if lacking := [name for name in routes.scope if name not in scope]:
-            raise ValueError(f"scope= must give a value for {', '.join(lacking)}")
-        self.api, self.routes, self._example, self._scope, self._within_s = api, routes, example, scope, within_s
-        #: The paths of those that are known to be ours, and not yet deleted.
-        self.alive: list[str] = []
-        #: An object was still there after its DELETE had succeeded.
-        self.deletes_in_vain = False
-        #: An object may exist that is not yet in `alive`.
-        self.is_creating = False
-
-    def send(self, method: str, path: str, body: Any = None, *, if_match: str = "") -> Exchange:
-        """Send a request, and repeat it after a failure that may pass."""
-        passing = _BUSY if method in ("POST", "DELETE") else _BUSY + _FAILING
-        reply = self.api.send(method, path, body, if_match=if_match)
-        for pause_s in RETRY_PAUSES_S:
-            if reply.status not in passing:
-                break
-            time.sleep(pause_s)
-            reply = self.api.send(method, path, body, if_match=if_match)
-        return reply
-
-    def create(self) -> Object:
-        """Create an object and read it. Raises Unproved."""
-        self.is_creating = True
-        try:
-            return self._create()
-        finally:
-            self.is_creating = False
-
-    def _create(self) -> Object:
-        routes, body = self.routes, self._example()
-        values = {**self._scope, **({routes.chosen: token()} if routes.chosen else {})}
-        reply = self.send(routes.create_method, routes.create_path(values), body)
-        if not reply.ok:
-            raise Unproved("", reply)
-        if reply.status == 202 and not self._within_s:
-            raise Unproved('the work is asynchronous, which needs a deadline such as within="30s"', reply)
-        if (assigned := routes.assigned_in(reply.document)) is None:
-            raise Unproved(f"the response has no {' and '.join(routes.ids)}", reply, "set id=")
-        values |= assigned
-        if (path := routes.item_path(values)) in self.alive:
-            self.alive.remove(path)  # it may have existed before
-            raise Unproved("two creates returned one object", reply, "example= must return new names")
-        read = self.read(path, lambda one: one.status == 200)
-        if read.status != 200 or not isinstance(read.document, dict):
-            raise Unproved("a new object cannot be read as JSON", read, "check id= and the path")
-        if not self._is_same(reply, read.document):
-            raise Unproved("the id leads to another object", read, "check id=")
-        self.alive.append(path)
-        return Object(values, path, body, read)
-
-    def _is_same(self, reply: Exchange, document: Any) -> bool:
-        shown = self.routes.assigned_in(document)
-        if shown is not None and shown != self.routes.assigned_in(reply.document):
-            return False
-        texts = [(path, one) for path, one in leaves(reply.sent) if isinstance(one, str)]
-        echoed = [(path, one) for path, one in texts if value_at(reply.document, path) == one]
-        return all(value_at(document, path) in (one, MISSING) for path, one in echoed)
-
-    def read(self, path: str, is_current: Callable[[Exchange], bool]) -> Exchange:
-        reply = self.send("GET", path)
-        for _ in range(_POLLS):
-            if not self._within_s or is_current(reply):
-                break
-            time.sleep(self._within_s / _POLLS)
-            reply = self.send("GET", path)
-        return reply
-
-    def delete(self, path: str) -> Exchange:
-        reply = self.send("DELETE", path)
-        if path in self.alive and ((reply.ok and not self.deletes_in_vain) or reply.status in (404, 410)):
-            self.alive.remove(path)
-        return reply
-
-    def clean_up(self) -> list[str]:
-        """Return the paths of the objects that remain."""
-        for path in list(self.alive):
-            if not self.delete(path).status:
-                break
-        return list(self.alive)
-
-
-def update_body(method: str, one: Object, name: str, value: Any) -> dict[str, Any]:
-    """A PUT sends the whole object."""
-    return with_value(one.body if method == "PUT" else {}, name, value)
-
-
-class _Prover:
-    def __init__(self, objects: Objects, update: str | None) -> None:
-        self.result = ResourceProof()
-        self._objects = objects
-        self._methods = [update] if update else ["PATCH", "PUT"]
-
-    def prove(self, fields: Sequence[str]) -> None:
-        result, objects = self.result, self._objects
+    result = ResourceProof()
+    try:
         control, subject = objects.create(), objects.create()
         result.operations += [CREATE, READ]
-        first = subject.read
-        for name in fields:
-            if name in objects.routes.ids:
-                result.moving.append(name)
-                result.dropped[name] = "it is the id, so changing it moves the object"
-            elif why := self._try_field(subject, name, fields):
-                result.dropped[name] = why
-        if kept := [name for name in fields if name not in result.dropped]:
-            self._try_again(subject, kept, first.etag)
-        result.fields = [name for name in fields if name not in result.dropped]
+        prover = _UpdateProver(objects, result, subject, as_fields(fields))
+        if update:
+            prover._methods = [update]
+        prover.prove(control, vet_values=vet_values)
+        _DeleteProver(objects, result).prove(subject, control)
+    except Unproved as error:
+        result.failure, result.failure_status = error.args[0], error.reply.status
+        result.failure_exchange = error.reply.transcript()
+    result.requests = objects.api.requests
+    return result
+
+
+class _Dropped(Exception):
+    """One field cannot be checked."""
+
+    def __init__(self, why: str, evidence: Exchange) -> None:
+        super().__init__(why)
+        self.reply = evidence
+
+
+class _UpdateProver:
+    def __init__(self, objects: Objects, result: ResourceProof, subject: Object, fields: Sequence[Field]) -> None:
+        self._objects, self._result, self._subject, self._fields = objects, result, subject, fields
+        routes = objects.routes
+        self._methods = [routes.update.method] if routes.update else ["PATCH", "PUT"]
+        self._places = Places(subject.edits.created, subject.read.document, routes.id_paths)
+
+    def prove(self, control: Object, *, vet_values: bool) -> None:
+        result, first = self._result, self._subject.read
+        result.moving = [item.name for item in self._fields if item.name in self._objects.routes.id_paths]
+        result.dropped = dict.fromkeys(result.moving, "it is the id, so changing it moves the object")
+        self._subject.edits.include(self._kept())
+        for item in self._kept():
+            with self._dropping(item):
+                if vet_values and item.values:
+                    self._vet(item)
+                self._try_field(item)
+        if kept := self._kept():
+            with self._dropping(kept[0]):
+                self._try_again(kept[0], first.etag)
+        result.fields = [item.name for item in self._fields if item.name not in result.dropped]
         result.ignored_by_update = [name for name in result.dropped if name in result.ignored_by_update]
-        sent = {name: value_at(control.body, name) for name in result.fields}
-        result.ignored_by_create = [
-            name for name, value in sent.items() if value not in (MISSING, value_at(control.read.document, name))
-        ]
+        for item in self._kept():
+            place = result.places[item.name] = self._places.learned[item.name]
+            if item.may_be_at(place) and value_at(first.document, place) is MISSING:
+                result.omitted.setdefault(item.name, None)
+            if value_at(control.edits.created, item.name) not in (MISSING, result.value(control.read, item.name)):
+                result.ignored_by_create.append(item.name)
         if result.fields:
             result.operations.append(UPDATE)
             result.update = self._methods[0]
         else:
-            result.unproved[UPDATE] = "no field reads back" if fields else "no fields are declared"
-        self._try_delete(subject, control)
+            result.unproved[UPDATE] = "no field reads back" if self._fields else "no fields are declared"
 
-    def _update(self, subject: Object, name: str, value: Any, if_match: str = "") -> Exchange:
-        method = self._methods[0]
-        reply = self._objects.send(method, subject.path, update_body(method, subject, name, value), if_match=if_match)
+    def _kept(self) -> list[Field]:
+        """Free texts come first, because only their values are unique."""
+        kept = (item for item in self._fields if item.name not in self._result.dropped)
+        return sorted(kept, key=lambda item: bool(item.values))
+
+    @contextlib.contextmanager
+    def _dropping(self, item: Field) -> Iterator[None]:
+        try:
+            yield
+        except _Dropped as error:
+            self._result.dropped[item.name] = str(error)
+            self._result.exchanges[item.name] = error.reply.transcript()
+
+    def _vet(self, item: Field) -> None:
+        text = next((other for other in self._kept() if not other.values), None)
+        try:
+            Vetting(self._objects, self._objects.routes.update_by(self._methods[0]), item, text).run()
+        except Unproved as error:
+            raise _Dropped(str(error), error.reply) from None
+
+    def _update(self, item: Field, value: Any, if_match: str = "") -> Exchange:
+        subject, update = self._subject, self._objects.routes.update_by(self._methods[0])
+        reply = self._objects.send(subject.edits.request(update, {item: value}).if_match(if_match))
         if reply.status in _NO_SUCH_METHOD and len(self._methods) > 1:
             del self._methods[0]
-            return self._update(subject, name, value, if_match)
+            other = self._update(item, value, if_match)
+            return reply if reply.status == 415 and other.status in _NO_SUCH_METHOD else other
         if reply.status == 428 and not if_match and subject.read.etag:
-            return self._update(subject, name, value, subject.read.etag)
+            return self._update(item, value, subject.read.etag)
         if not reply.status:
             raise Unproved("", reply)
         if reply.ok:
             del self._methods[1:]
         return reply
 
-    def _try_field(self, subject: Object, name: str, fields: Sequence[str], if_match: str = "") -> str:
-        """Return why the field cannot be checked, or ""."""
-        before = subject.read.document
-        value = other_value(value_at(before, name))
-        reply = self._update(subject, name, value, if_match)
-        self.result.update_statuses[name] = reply.status
+    def _current(self, item: Field) -> Any:
+        shown = self._places.value(item, self._subject.read.document)
+        if shown is MISSING:  # an omitted value may be the empty one, and sending that would show nothing
+            return next((value for value in item.values if not value), self._result.omitted.get(item.name))
+        return shown
+
+    def _try_field(self, item: Field) -> None:
+        for _ in item.values or [None]:
+            self._try_edit(item)
+
+    def _try_edit(self, item: Field, if_match: str = "") -> None:
+        """Send the field's next value. Raises _Dropped."""
+        result, subject, name = self._result, self._subject, item.name
+        before, value = subject.read, item.after(self._current(item))
+        reply = self._update(item, value, if_match)
+        result.update_statuses[name] = reply.status
         if 400 <= reply.status < 500:
-            return str(reply)
-        read = self._objects.read(subject.path, lambda one: value_at(one.document, name) == value)
+            raise _Dropped(str(Unproved("", reply)), reply)
+        read = self._objects.read(subject.path, lambda read: self._shows(item, read, value))
         if read.status != 200:
-            self._follow_move(subject, reply, value, read)
-            self.result.moving.append(name)
-            return f"changing it moves the object: {read}"
-        subject.read = read
+            self._objects.follow_move(subject, reply, value, read)
+            subject.edits.current[item] = value
+            result.moving.append(name)
+            raise _Dropped(f"changing it moves the object: {read}", reply)
+        subject.saw(read)
         if not reply.ok:
-            return str(reply)
-        if name not in self.result.accepted:
-            self.result.accepted.append(name)
-        if value_at(read.document, name) != value:
-            self.result.ignored_by_update.append(name)
-            return f"{reply.method} returned {reply.status}, but the value did not read back"
-        subject.body = with_value(subject.body, name, value)
-        others = [one for one in dict.fromkeys([*fields, *dict(leaves(subject.body))]) if one != name]
-        if reset := [one for one in others if value_at(before, one) != value_at(read.document, one)]:
-            self.result.dropped |= {one: f"a {reply.method} of {name} changed it" for one in reset if one in fields}
-            return f"its {reply.method} also changed {', '.join(reset)}"
-        return ""
+            raise _Dropped(str(reply), reply)
+        if name not in result.accepted:
+            result.accepted.append(name)
+        if not self._shows(item, read, value):
+            result.ignored_by_update.append(name)
+            why = f"{reply.method} returned {reply.status}, but the value did not read back"
+            if elsewhere := places_of(value, read.document):
+                why += redact(
+                    f'; if {elsewhere[0]} is no echo or history, declare Field("{name}", read="{elsewhere[0]}")'
+                )
+            raise _Dropped(why, reply)
+        subject.edits.current[item] = value
+        self._check_others(item, before, reply)
 
-    def _follow_move(self, subject: Object, reply: Exchange, value: Any, read: Exchange) -> None:
-        objects, routes = self._objects, self._objects.routes
-        values = subject.values | (routes.assigned_in(reply.document) or {routes.names[-1]: value})
-        moved = self._objects.send("GET", routes.item_path(values))
-        if moved.status != 200 or value not in dict(leaves(moved.document)).values():
-            raise Unproved("an object cannot be read after its update", read)
-        objects.alive[objects.alive.index(subject.path)] = moved.path
-        subject.values, subject.path, subject.read = values, moved.path, moved
+    def _shows(self, item: Field, read: Exchange, value: Any) -> bool:
+        places = self._places
+        if read.status != 200:
+            return False
+        if not value and item.name in places.learned and places.value(item, read.document) is MISSING:
+            self._result.omitted[item.name] = value  # as Go's omitempty does with false and 0
+            return True
+        return places.learn(item, read.document, value)
 
-    def _try_again(self, subject: Object, kept: Sequence[str], old_etag: str) -> None:
+    def _check_others(self, item: Field, before: Exchange, reply: Exchange) -> None:
+        """An update must change no other field, and nothing else that the create has sent."""
+        result, places, after = self._result, self._places, self._subject.read.document
+        sent = (path for path, _ in leaves(self._subject.edits.created) if all(path.split(".")))
+        unchecked = [Field(path) for path in sent if all(path != other.name for other in self._fields)]
+        own = f"{places.learned[item.name]}."
+        others = [other for other in unchecked if not own.startswith(f"{places.expected(other, after)}.")]
+        others += [other for other in self._fields if other != item]
+        changed = [
+            other
+            for other in others
+            if (now := places.value(other, after)) != places.value(other, before.document)
+            and (now is MISSING or now != value_at(reply.sent, other.in_update))
+        ]
+        for other in filter(self._fields.__contains__, changed):
+            result.dropped.setdefault(other.name, f"a {reply.method} of {item.name} changed it")
+            if (
+                places.learned.get(other.name) == places.learned[item.name]
+            ):  # that place only repeats the latest request
+                result.ignored_by_update += [other.name, item.name]
+        if changed:
+            raise _Dropped(f"its {reply.method} also changed {', '.join(other.name for other in changed)}", reply)
+
+    def _try_again(self, item: Field, old_etag: str) -> None:
         """Edit the first field again, now that the others have values to lose, and with ETags."""
-        name, if_match = kept[0], ""
-        if old_etag and subject.read.etag not in ("", old_etag):
-            reply = self._update(subject, name, value_at(subject.read.document, name), old_etag)
-            self.result.etag, if_match = (ENFORCED, subject.read.etag) if reply.status == 412 else (IGNORED, "")
-        if if_match and self._try_field(subject, name, kept, if_match):
-            self.result.etag, if_match = NO_ETAG, ""  # it refuses a current one too, as it must if that is weak
-        if len(kept) > 1 and not if_match and (why := self._try_field(subject, name, kept)):
-            self.result.dropped[name] = why
+        result, etag = self._result, self._subject.read.etag
+        if old_etag and etag not in ("", old_etag):
+            result.etag = ENFORCED if self._update(item, self._current(item), old_etag).status == 412 else IGNORED
+        if result.etag == ENFORCED:
+            with contextlib.suppress(_Dropped):
+                self._try_edit(item, etag)
+                return
+            result.etag = NO_ETAG  # it refuses a current one too, as it must if that is weak
+        if len(self._kept()) > 1 or self._places.learned[item.name] != item.name:
+            self._try_edit(item)
 
-    def _try_delete(self, subject: Object, control: Object) -> None:
-        result, objects = self.result, self._objects
+
+class _DeleteProver:
+    def __init__(self, objects: Objects, result: ResourceProof) -> None:
+        self._objects, self._result = objects, result
+
+    def prove(self, subject: Object, control: Object) -> None:
+        result, objects = self._result, self._objects
         reply = objects.delete(subject.path)
         if not reply.ok:
-            result.unproved[DELETE] = str(reply)
+            result.unproved[DELETE], result.exchanges[DELETE] = str(reply), reply.transcript()
             return
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
         is_reused = read.status == 200 and self._is_another(subject, read)  # under load, the id is given away at once
         if read.status == 200 and not is_reused:
+            result.absent_is_empty = read.document is not None and is_empty(read.document)
             result.deleted_marker = marker(subject.read.document, read.document)
-        if not (is_reused or read.status in ABSENT or result.deleted_marker):
-            result.unproved[DELETE] = f"{NOT_ABSENT}: {read}"
+        if not (is_reused or read.status in ABSENT or result.deleted_marker or result.absent_is_empty):
+            result.unproved[DELETE], result.exchanges[DELETE] = f"{NOT_ABSENT}: {read}", read.transcript()
             if read.document == subject.read.document:
                 objects.deletes_in_vain = True
                 objects.alive.append(subject.path)
             return
         result.absent_status = 404 if is_reused else read.status
-        if not result.shows_object(other := objects.send("GET", control.path)):
+        if not result.shows_object(other := objects.get(control.path)):
             raise Unproved("after one object was deleted, another cannot be read", other)
         result.operations.append(DELETE)
         if objects.routes.assigned:
@@ -341,25 +325,19 @@ class _Prover:
 
     def _try_second_delete(self, control: Object) -> None:
         """Delete an absent object. A small number could be given to another meanwhile, so a far one replaces it."""
-        result, objects = self.result, self._objects
+        result, objects = self._result, self._objects
         if not objects.delete(control.path).ok:
             return
-        ids = {name: str(control.values[name]) for name in objects.routes.assigned[-1:]}
+        routes = objects.routes
+        ids = {name: str(control.values[name]) for name in routes.ids if name not in routes.assigned[:-1]}
         far = {name: _FAR_ID for name, one in ids.items() if one.isdecimal() and int(one) < _FAR_ID // 2}
-        path = objects.routes.item_path({**control.values, **({} if result.deleted_marker else far)})
-        if result.shows_absence(objects.read(path, result.shows_absence)):
-            result.delete_needs_object = objects.delete(path).status in ABSENT
+        values = {**control.values, **({} if result.deleted_marker else far)}
+        if result.shows_absence(objects.read(routes.item_path(values), result.shows_absence)):
+            result.delete_needs_object = objects.send(routes.delete.request(values)).status in ABSENT
 
     def _is_another(self, subject: Object, read: Exchange) -> bool:
-        marks = [(path, value) for path, value in leaves(subject.read.document) if is_token(value)]
+        marks = [(path, value) for path, value in members(subject.read.document) if is_token(value)]
         shown = [(value_at(read.document, path), value) for path, value in marks]
         is_other = all(isinstance(now, str) and now != before for now, before in shown)
         is_new = is_token if marker(subject.read.document, read.document) else bool  # a soft delete may erase texts
         return bool(marks and self._objects.routes.assigned) and is_other and any(is_new(now) for now, _ in shown)
-
-
-def marker(before: Any, after: Any) -> dict[str, Any]:
-    """Return the flags that a soft delete has switched and the members that it has set, with their former values."""
-    old, new = dict(leaves(before)), dict(leaves(after))
-    changed = {path: old.get(path) for path, value in new.items() if old.get(path) != value}
-    return {path: value for path, value in changed.items() if value is None or isinstance(value, bool)}

@@ -8,7 +8,7 @@ After recovery, the races delay no fault and cannot hide a loss.
 
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
@@ -18,18 +18,12 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.data import redact_data
 from swarmproof.records.histories.resource_notes import DELETE_RACE, ETAG_RACE, FIELD_RACE, MIN_PAIRS
-from swarmproof.workloads.resources.api import Api, Exchange
-from swarmproof.workloads.resources.documents import MISSING, other_value, value_at
-from swarmproof.workloads.resources.proof import (
-    DELETE,
-    ENFORCED,
-    IGNORED,
-    Object,
-    Objects,
-    ResourceProof,
-    Unproved,
-    update_body,
-)
+from swarmproof.workloads.resources.api import Api, Exchange, Unproved
+from swarmproof.workloads.resources.documents import MISSING, value_at
+from swarmproof.workloads.resources.endpoint import Request
+from swarmproof.workloads.resources.fields import Field
+from swarmproof.workloads.resources.own_objects import Object, Objects
+from swarmproof.workloads.resources.proof import DELETE, ENFORCED, IGNORED, ResourceProof
 
 #: So many pairs find a race of 5 % with a probability of 95 %.
 PAIRS: Final = 60
@@ -51,7 +45,6 @@ _CONFLICTS: Final = (409, 412, 423)
 _BUSY: Final = (429, 503)
 _MAX_SHOWN_BODY: Final = 300
 
-_Request = tuple[str, Any, str]
 _Pair = tuple[Exchange, Exchange]
 
 
@@ -105,15 +98,30 @@ class Budget:
 class Race:
     """`second` is a session of its own, so that each request of a pair has a connection."""
 
-    def __init__(self, race: str, objects: Objects, second: Api, proof: ResourceProof, within_s: float | None) -> None:
+    def __init__(
+        self,
+        race: str,
+        objects: Objects,
+        second: Api,
+        proof: ResourceProof,
+        within_s: float | None,
+        *,
+        fields: Sequence[Field],
+    ) -> None:
         self._objects, self._second, self._proof = objects, second, proof
-        self._method = proof.update or ""
+        self._endpoint = update = objects.routes.update_by(proof.update or "PATCH")
+        #: Free texts come first, because only their values are unique.
+        self._proved = sorted(
+            (item for item in fields if item.name in proof.fields), key=lambda item: bool(item.values)
+        )
+        #: A field that every update has to send is rightly overwritten by the other request.
+        self._separate = [item for item in self._proved if value_at(update.body, item.in_update) is MISSING]
         self._confirm_s = max(CONFIRM_S, within_s or 0)
         self._subject: Object | None = None
         self._update_s = 0.0
         self._result = RaceResult(race, why_not=self._why_not(race))
-        #: The pairs that look wrong, with the values that their updates sent.
-        self._suspects: list[tuple[_Pair, dict[str, Any]]] = []
+        #: The pairs that look wrong, with their object's path and the values that their updates sent.
+        self._suspects: list[tuple[str, _Pair, dict[str, Any]]] = []
 
     def run(self, allowance: Allowance) -> RaceResult:
         """Raises what the script's `example` raises."""
@@ -150,7 +158,7 @@ class Race:
     def _explain_absence(self, first: Exchange) -> None:
         """The proof has shown that ids lead to their objects, so this one is either late or lost."""
         gevent.sleep(self._confirm_s)
-        read, alive = self._objects.send("GET", first.path), self._objects.alive
+        read, alive = self._objects.get(first.path), self._objects.alive
         seen = f"GET {redact(first.path)} returned {first.status}, and {self._confirm_s:g} s later"
         if self._proof.shows_object(read):
             self._result.problem = Advised(f"{seen} the object", "if new objects appear late, pass within=")
@@ -162,10 +170,12 @@ class Race:
         proof = self._proof
         if not proof.fields:
             return "no update was proved"
-        if race == FIELD_RACE and self._method == "PUT":
-            return "a PUT replaces the whole object"
+        if race == FIELD_RACE and self._endpoint.is_whole:
+            return f"a {proof.update} replaces the whole object"
         if race == FIELD_RACE and len(proof.fields) < 2:
             return "it needs two proved fields"
+        if race == FIELD_RACE and len(self._separate) < 2:
+            return "it needs two fields that an update may omit"
         if race == DELETE_RACE and DELETE not in proof.operations:
             return "no deletion was proved"
         if race == ETAG_RACE and proof.etag != ENFORCED:
@@ -175,33 +185,34 @@ class Race:
     def _why_updates_create(self) -> str:
         """An update that may follow a deletion may also overlap it."""
         one = self._objects.create()
-        method, body, _ = self._update(one, self._proof.fields[0])
+        update, _ = self._update(one, self._proved[0])
         if not (deleted := self._objects.delete(one.path)).ok:
             raise Unproved("", deleted)
-        if not self._objects.send(method, one.path, body).ok:
+        if not self._objects.send(update).ok:
             return ""
         self._objects.alive.append(one.path)
-        return f"a {method} also succeeds after the deletion"
+        return f"a {update.method} also succeeds after the deletion"
 
-    def _update(self, one: Object, name: str, step: int = 1, if_match: str = "") -> _Request:
-        value = other_value(value_at(one.read.document, name), step)
-        return self._method, update_body(self._method, one, name, value), if_match
+    def _update(self, one: Object, item: Field, step: int = 1) -> tuple[Request, dict[str, Any]]:
+        """Return the request, and its new value by field."""
+        value = item.after(self._proof.value(one.read, item.name), step)
+        return one.edits.request(self._endpoint, {item: value}), {item.name: value}
 
     def _object(self) -> Object:
         if self._subject is None:
             self._subject = self._objects.create()
         return self._subject
 
-    def _pair(self, one: Object, first: _Request, second: _Request) -> _Pair | None:
+    def _pair(self, first: Request, second: Request) -> _Pair | None:
         """Return the exchanges in the order of the arguments; None if they did not overlap."""
         result = self._result
         delay_s = self._update_s * _DELAYS[result.tried % len(_DELAYS)]
         result.tried += 1
 
-        def send(api: Api, request: _Request, after_s: float) -> Exchange:
+        def send(api: Api, request: Request, after_s: float) -> Exchange:
             if after_s:
                 gevent.sleep(after_s)
-            return api.send(request[0], one.path, request[1], if_match=request[2])
+            return api.exchange(request)
 
         step = 1 if result.tried % 2 else -1
         early, late = (first, second)[::step]
@@ -232,41 +243,43 @@ class Race:
         return is_busy
 
     def _reread(self, one: Object) -> Exchange:
-        read = self._objects.send("GET", one.path)
+        read = self._objects.get(one.path)
         if read.status != 200:
             raise Unproved("", read)
-        one.read = read
+        one.saw(read)
         return read
 
     def _fields(self) -> None:
-        one, fields = self._object(), self._proof.fields
-        names = [fields[(self._result.tried // 2 + place) % len(fields)] for place in (0, 1)]
-        pair = self._pair(one, self._update(one, names[0]), self._update(one, names[1]))
+        one, fields = self._object(), self._separate
+        updates = [self._update(one, fields[(self._result.tried // 2 + place) % len(fields)]) for place in (0, 1)]
+        pair = self._pair(*(request for request, _ in updates))
         read = self._reread(one)
         if pair and self._count(pair, _one_won(pair) or all(each.ok for each in pair)):
-            sent = {name: value_at(each.sent, name) for name, each in zip(names, pair, strict=True) if each.ok}
+            accepted = (values for (_, values), reply in zip(updates, pair, strict=True) if reply.ok)
+            sent = {name: value for values in accepted for name, value in values.items()}
             if self._wrong(pair, sent, read):
-                self._suspects.append((pair, sent))
+                self._suspects.append((one.path, pair, sent))
                 self._subject = None
 
     def _wrong(self, pair: _Pair, sent: dict[str, Any], read: Exchange) -> str:
         """A read must show the values of the updates, and after a deletion it must not."""
         for name, value in sent.items() if self._proof.shows_object(read) else ():
             if pair[1].method == "DELETE":
-                return f"returned 200 with {_shown(sent)}" if value_at(read.document, name) == value else ""
-            if (shown := value_at(read.document, name)) != value:
+                return f"returned 200 with {_shown(sent)}" if self._proof.value(read, name) == value else ""
+            if (shown := self._proof.value(read, name)) != value:
                 return f"returned {_shown({name: shown})}, not {_shown({name: value})}"
         return ""
 
     def _delete(self) -> None:
-        one, name = self._objects.create(), self._proof.fields[0]
-        pair = self._pair(one, self._update(one, name), ("DELETE", None, ""))
+        one = self._objects.create()
+        update, sent = self._update(one, self._proved[0])
+        pair = self._pair(update, self._objects.routes.delete.request(one.values))
         if pair is None or not self._count(pair, pair[1].ok or _one_won(pair)) or not pair[1].ok:
             self._objects.delete(one.path)  # now, because its id may be used again
             return
-        sent, read = {name: value_at(pair[0].sent, name)}, self._objects.send("GET", one.path)
+        read = self._objects.get(one.path)
         if self._wrong(pair, sent, read):
-            self._suspects.append((pair, sent))
+            self._suspects.append((one.path, pair, sent))
         elif self._proof.shows_absence(read):
             self._objects.alive.remove(one.path)
         elif read.status != 200:
@@ -275,51 +288,44 @@ class Race:
 
     def _etag(self) -> None:
         one = self._object()
-        names = [name for name in self._proof.fields if not isinstance(value_at(one.read.document, name), bool)]
-        if not names:  # a server may accept a second request that asks for the same
-            self._result.why_not = "it needs a field that is no boolean"
+        fields = [item for item in self._proved if len(item.values) != 2]
+        fields = [item for item in fields if not isinstance(self._proof.value(one.read, item.name), bool)]
+        if not fields:  # a server may accept a second request that asks for the same
+            self._result.why_not = "it needs a field with more than two values"
             return
         if not (etag := one.read.etag):
             raise Unproved("a read has no ETag", one.read)
-        pair = self._pair(one, self._update(one, names[0], 1, etag), self._update(one, names[0], 2, etag))
+        pair = self._pair(*(self._update(one, fields[0], step)[0].if_match(etag) for step in (1, 2)))
         read = self._reread(one)
         both_won = pair is not None and all(each.ok for each in pair)
         if pair and self._count(pair, _one_won(pair) or both_won) and both_won:
             if 202 in (pair[0].status, pair[1].status):
                 self._result.why_not = "updates are only accepted, and may be refused later"
                 return
-            kept = _shown({names[0]: value_at(read.document, names[0])})
-            self._report(pair, f"returned {kept}; one of the two had to get 412")
+            kept = _shown({fields[0].name: self._proof.value(read, fields[0].name)})
+            self._report(one.path, pair, f"returned {kept}; one of the two had to get 412")
 
     def _confirm(self) -> None:
         if self._suspects:
             gevent.sleep(self._confirm_s)
-        for pair, sent in self._suspects:
-            read = self._objects.send("GET", pair[0].path)
+        for path, pair, sent in self._suspects:
+            read = self._objects.get(path)
             if what := self._wrong(pair, sent, read):
-                self._report(pair, what)
+                self._report(path, pair, what)
             elif read.status != 200 and not self._proof.shows_absence(read):
                 self._result.pairs, self._result.problem = 0, f"a suspicious object could not be read again: {read}"
         self._result.pairs = max(self._result.pairs, self._result.violations)
 
-    def _report(self, pair: _Pair, what: str) -> None:
+    def _report(self, path: str, pair: _Pair, what: str) -> None:
         self._result.violations += 1
         if not self._result.example:
-            lines = [_line(one) for one in sorted(pair, key=lambda one: one.call_ns)]
-            self._result.example = {"requests": lines, "result": f"GET {redact(pair[0].path)} {what}"}
+            lines = [f"{one.transcript().request} -> {one.status}" for one in sorted(pair, key=lambda one: one.call_ns)]
+            self._result.example = {"requests": lines, "result": f"GET {redact(path)} {what}"}
 
 
 def _one_won(pair: _Pair, refusals: tuple[int, ...] = _CONFLICTS) -> bool:
     return any(won.ok and lost.status in refusals for won, lost in (pair, pair[::-1]))
 
 
-def _shown(document: Any) -> str:
-    text = json.dumps(
-        redact_data(json.loads(json.dumps(document, default=lambda one: None if one is MISSING else str(one))))
-    )
-    return redact(text)[:_MAX_SHOWN_BODY]
-
-
-def _line(one: Exchange) -> str:
-    parts = [one.method, redact(one.path), f"(If-Match: {redact(one.if_match)})" if one.if_match else ""]
-    return " ".join(filter(None, [*parts, "" if one.sent is None else _shown(one.sent), f"-> {one.status}"]))
+def _shown(values: dict[str, Any]) -> str:
+    return redact(json.dumps(redact_data(values)))[:_MAX_SHOWN_BODY]

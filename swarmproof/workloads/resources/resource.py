@@ -5,17 +5,20 @@ import re
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
+from pathlib import Path
+from types import FrameType
 from typing import Any
 
-from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.ledger.ledger import Ledger, check_function
 from swarmproof.workloads.resources.clients import WRITING
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import token
+from swarmproof.workloads.resources.endpoint import Endpoint, is_template
+from swarmproof.workloads.resources.fields import Field, as_fields
 from swarmproof.workloads.resources.final_steps import ResourceProofs, register
 from swarmproof.workloads.resources.logins import mail
-from swarmproof.workloads.resources.routes import Routes, is_template
-from swarmproof.workloads.resources.traffic import watch_clients
+from swarmproof.workloads.resources.observing.traffic import watch_clients
+from swarmproof.workloads.resources.routes import Ids, Routes
 
 
 class Resource:
@@ -26,8 +29,10 @@ class Resource:
         note = self.client.post("/notes", json={"title": notes.text()}).json()  # in a task
         self.client.patch(f"/notes/{note['id']}", json={"body": notes.text()})
 
-    `path` is that of one object. `fields` are the dotted paths of the members to check. `id` is the dotted path of the
-    id in the response to a create, or a list of them; with `create="PUT /notes/{id}"` the client chooses it.
+    `path` is that of one object. `fields` are the members to check, as dotted paths in a request or as `Field`s, and
+    `unchecked` maps others to the reason that the result gives. `id` is the dotted path of the id in the response to a
+    create, "header:Location", "sent:name" or "list:id"; for several placeholders, a list or dict of them. With
+    `create="PUT /notes/{id}"` the client chooses it. `create`, `read`, `update`, `delete` and `list` take an `Endpoint`.
 
     swarmproof creates objects of its own, to prove what it relies on and for the races. `example()` returns a body for
     one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the
@@ -45,13 +50,16 @@ class Resource:
         self,
         path: str,
         *,
-        create: str,
-        fields: Sequence[str],
-        id: str | Sequence[str] = "id",
-        update: str | None = None,
+        create: str | Endpoint,
+        fields: Sequence[str | Field],
+        id: Ids = "id",
+        read: str | Endpoint = "GET",
+        update: str | Endpoint | None = None,
+        delete: str | Endpoint = "DELETE",
+        unchecked: Mapping[str, str] | None = None,
         example: Callable[..., Any] | None = None,
         scope: Callable[[Any], Any] | None = None,
-        list: Callable[[Any], Iterable[Any]] | str | None = None,
+        list: Callable[[Any], Iterable[Any]] | str | Endpoint | None = None,
         login: Callable[[Any], Any] | None = None,
         host: str | None = None,
         within: str | float | timedelta | None = None,
@@ -62,12 +70,19 @@ class Resource:
         removed_by: Sequence[str] = (),
         harmless: Sequence[str] = (),
     ) -> None:
-        self.path = path
+        self.path, caller = path, _caller()
         try:
-            routes = Routes(path, create, id)
+            lister, listing = (list, None) if callable(list) else (None, list)
+            routes = Routes(path, create, id, read=read, update=update, delete=delete, listing=listing)
             #: The name in checks and tolerances; by default the last word of the path.
             self.name = _default_name(path) if name is None else name
-            _validate(fields, update, races, list)
+            checked = as_fields(fields)
+            reasons = _unchecked(unchecked, checked)
+            if not isinstance(races, bool):
+                raise TypeError("races= is True or False")
+            if scope is None:
+                routes.check_placeholders()
+            check_function("list", lister, "client")
             check_function("scope", scope, "client")
             check_function("login", login, "client")
             body = _with_scope(example)
@@ -75,15 +90,15 @@ class Resource:
             if both := set(removed_by) & set(harmless):
                 raise ValueError(f"{min(both)!r} is in both removed_by= and harmless=")
             ledger = _ResourceLedger(
-                sys._getframe(1).f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused
+                caller.f_globals, self.name, entry=self._entry, host=host, within=within, refused=refused
             )
         except (TypeError, ValueError) as error:
             text = re.sub(r"^Ledger\(.*?\): ", "", str(error))
             text = text.replace("declare each ledger once, at the top level of a module", "pass another as name=")
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
         ledger.harmless = tuple(harmless)
-        declared = Declaration(ledger, routes, tuple(fields), update, body, scope, list, login, races, *effects)
-        register(declared)
+        source = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
+        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *effects, reasons, source))
         watch_clients()
         mail()
 
@@ -114,22 +129,22 @@ def _default_name(path: str) -> str:
     return words[-1] if words else "objects"
 
 
-def _validate(fields: Any, update: Any, races: Any, listing: Any) -> None:
-    if not isinstance(fields, list | tuple) or not all(isinstance(one, str) and all(one.split(".")) for one in fields):
-        raise TypeError('fields= is a list of dotted paths, such as ["title", "data.note"]')
-    if len(fields) > MAX_FIELDS:
-        raise ValueError(f"fields= can have at most {MAX_FIELDS} paths")
-    for place, one in enumerate(fields):
-        if any(f"{other}.".startswith(f"{one}.") for at, other in enumerate(fields) if at != place):
-            raise ValueError(f"fields= has {one!r} twice, or together with a part of it")
-    if update not in (None, "PATCH", "PUT"):
-        raise ValueError('update= is "PATCH" or "PUT"')
-    if not isinstance(races, bool):
-        raise TypeError("races= is True or False")
-    if not isinstance(listing, str):
-        check_function("list", listing, "client")
-    elif not listing.removeprefix("GET ").startswith("/"):
-        raise ValueError('list= is a path, such as "GET /notes", or a function of (client)')
+def _caller() -> FrameType:
+    """A resource belongs to the module that declares it, also through a `MixedLoad`."""
+    frame = sys._getframe()
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith("swarmproof.workloads."):
+        frame = frame.f_back
+    return frame
+
+
+def _unchecked(given: Any, fields: Sequence[Field]) -> dict[str, str]:
+    if given is None:
+        return {}
+    if not isinstance(given, Mapping) or not all(isinstance(text, str) and text for text in (*given, *given.values())):
+        raise TypeError('unchecked= maps fields to reasons, such as {"due": "it is a date"}')
+    if both := [field.name for field in fields if field.name in given]:
+        raise ValueError(f"{both[0]!r} is in both fields= and unchecked=")
+    return dict(given)
 
 
 def _parents(given: Any) -> dict[str, str] | None:

@@ -1,5 +1,7 @@
 """Bodies, queries and headers with parts that are filled in for each request."""
 
+import re
+import secrets
 import uuid
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -12,11 +14,30 @@ TEXT: Final[Callable[[], str]] = token
 UUID: Final[Callable[[], str]] = lambda: str(uuid.uuid4())  # noqa: E731
 
 
+@dataclass(frozen=True, kw_only=True)
+class Text:
+    """New random text for a member that `TEXT` does not fit: `length` of `chars`, between `prefix` and `suffix`."""
+
+    prefix: str = ""
+    chars: str = "0123456789abcdef"
+    length: int = 10
+    suffix: str = ""
+
+    def __call__(self) -> str:
+        return self.prefix + "".join(secrets.choice(self.chars) for _ in range(self.length)) + self.suffix
+
+
 @dataclass(frozen=True)
 class Placeholder:
     """In an `Endpoint`, the value of that placeholder of the resource's paths, such as the object's id."""
 
     name: str
+
+
+class Interpolated(str):
+    """A value in the query of a request that is given as text, as in "GET /notes?folder=eq.{folder}"."""
+
+    __slots__ = ()
 
 
 def fill(template: Any, values: Mapping[str, Any]) -> Any:
@@ -27,6 +48,8 @@ def fill(template: Any, values: Mapping[str, Any]) -> Any:
         return [fill(part, values) for part in template]
     if isinstance(template, Placeholder):
         return values[template.name]
+    if isinstance(template, Interpolated):
+        return re.sub(r"\{([^{}]+)\}", lambda match: str(values.get(match[1], match[0])), template)
     return template() if callable(template) else template
 
 

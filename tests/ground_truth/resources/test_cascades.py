@@ -11,9 +11,10 @@ import pytest
 from swarmproof.judge.checker import Asked
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.run.faults import FaultPeriod
-from swarmproof.workloads.resources import observer, traffic
 from swarmproof.workloads.resources.clients import Call
 from swarmproof.workloads.resources.declaration import Declaration
+from swarmproof.workloads.resources.fields import Field
+from swarmproof.workloads.resources.observing import observer, traffic
 from swarmproof.workloads.resources.routes import Routes
 from tests.ground_truth.renaming import Renaming
 from tests.ground_truth.values.test_model import Story
@@ -32,7 +33,7 @@ class Simulation(Story):
         parents = {self.rename("place"): self.rename("/folders/{id}")} if is_declared else None
         ledger = SimpleNamespace(name="orders", host=None, writer_for=lambda *_, **__: None)
         routes = Routes(self.rename("/notes/{id}"), self.rename("POST /notes"))
-        self.declared = Declaration(ledger, routes, ("a",), *[None] * 5, False, parents)
+        self.declared = Declaration(ledger, routes, (Field("a"),), *[None] * 4, False, parents)
         self.rows, self.counts = {name: {} for name in PARENTS}, Counter()
         proof = {"fields": ["a"], "operations": ["delete"], "delete_needs_object": True, "ignored_by_create": []}
         self.add("resource", {"note": notes.PROOF, "dropped": {}, "unproved": {}, **proof})
@@ -45,12 +46,13 @@ class Simulation(Story):
     def invoke(self, _client, _model, what, _name, value, **_):
         self.add(what, value)
 
-    def get(self, path):
+    def answer(self, request):
+        path = request.path
         return SimpleNamespace(status=200 if int(path.rpartition("/")[2]) in self.rows["notes"] else 404, document={})
 
     def send(self, method, path, body=None, reply=None, effect=lambda: None):
         response = SimpleNamespace(status_code=201 if reply else 204, content=json.dumps(reply))
-        self.traffic.send(Call(None, {"json": body}, method, "", "", path, False), lambda: effect() or response)
+        self.traffic.send(Call(None, {"json": body}, method, "", "", path, ""), lambda: effect() or response)
 
     def create(self, name):
         if (parent := PARENTS[name]) and not self.rows[parent]:
@@ -62,7 +64,7 @@ class Simulation(Story):
         path, body = self.rename(f"/{name}"), self.rename.members({"place": place, "quantity": self.rng.randint(1, 5)})
         if name == "notes":
             self.write(f"r{number}", {"a": "new"}, id=f"{path}/{number}")
-            self.traffic._observers[self.declared]._remember(f"{path}/{number}", "", self)
+            self.traffic._observers[self.declared]._remember(f"{path}/{number}", "", SimpleNamespace(send=self.answer))
             self.traffic._relations.created(self.declared, f"{path}/{number}", f"r{number}", [], body)
         else:
             self.send("POST", path, body, {"id": number})

@@ -12,7 +12,8 @@ import requests
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.workloads.resources.api import Api
 from swarmproof.workloads.resources.documents import token
-from swarmproof.workloads.resources.proof import Objects, prove_resource
+from swarmproof.workloads.resources.own_objects import Objects
+from swarmproof.workloads.resources.proof import prove_resource
 from swarmproof.workloads.resources.routes import Routes
 from tests.ground_truth.locust_runs import post
 from tests.support.processes import Process
@@ -122,7 +123,16 @@ def test_invalid_arguments_are_refused_by_name():
         ({"harmless": "archived"}, "harmless="),
         ({"fields": ["data", "data.note"]}, "fields="),
         ({"path": "/repos/{owner}/{repo}"}, "id="),
-        ({"update": "POST"}, "update="),
+        ({"update": "GET"}, "update="),
+        ({"update": "PUT /notes"}, "update="),
+        ({"update": "PUT /notes/{uuid}"}, "id="),
+        ({"delete": "DELETE /notes"}, "delete="),
+        ({"read": "GET /other/{id}"}, "read="),
+        ({"id": "list:id"}, "list="),
+        ({"id": "header:"}, "id="),
+        ({"list": "GET /folders/{folder}/notes"}, "'folder'"),
+        ({"unchecked": ["due"]}, "unchecked="),
+        ({"unchecked": {"title": "why"}}, "unchecked="),
         ({"example": {}}, "example="),
         ({"scope": {}}, "scope="),
         ({"list": "notes"}, "list="),

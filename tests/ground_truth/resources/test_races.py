@@ -8,8 +8,11 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.histories.resource_notes import MIN_PAIRS
+from swarmproof.workloads.resources.fields import Field
+from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import ResourceProof
 from swarmproof.workloads.resources.races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Race
+from swarmproof.workloads.resources.routes import Routes
 from tests.support.processes import Process
 
 
@@ -48,7 +51,8 @@ def test_many_slow_races_end_with_the_budget():
 
 def test_a_race_without_time_sends_nothing_and_is_not_waived():
     proof = ResourceProof(operations=["delete"], update="PATCH", fields=["title"])
-    result = Race("delete", None, None, proof, None).run(Allowance(0, 0))
+    objects = Objects(None, Routes("/notes/{id}", "POST /notes"), dict, {}, None)
+    result = Race("delete", objects, None, proof, None, fields=[Field("title")]).run(Allowance(0, 0))
     assert (result.tried, result.why_not, bool(result.problem)) == (0, "", True)
 
 

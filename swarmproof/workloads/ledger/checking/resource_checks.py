@@ -100,8 +100,14 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
     _recount(audit, conclusion, check, unread)
     paths = [redact(path) for path in facts.left_behind[:MAX_LEFT_BEHIND]]
     check.evidence |= {"left_behind": len(facts.left_behind), "left_behind_paths": paths}
+    if "shown" in facts.listing:
+        check.evidence["unlisted"] = facts.listing["present"] - facts.listing["shown"]
     omitted = [text for text in check.not_checked if not text.startswith(f"duplicates in {name}")]
+    omitted += _declared_unchecked(name, facts)
     if not facts.proof:
+        if facts.failure:
+            exchange = {part: facts.failure[part] for part in ("request", "reply", "status")}
+            check.evidence["failed_proof"] = {**exchange, "source": facts.plan.get("source", "")}
         return [replace(check, not_checked=(*omitted, f"races on {name}: the resource was not proved"))]
     parts = list(_left_out(name, facts, unread))
     if check.verdict == VALID:  # what was declared and then left out may be just what is broken
@@ -128,6 +134,14 @@ def _recount(audit: Audit, conclusion: Conclusion, check: Check, unread: int) ->
     total = max(0, check.evidence["acknowledged_writes"] - unchecked)
     check.evidence |= {"acknowledged_writes": total, "checked_updates": checked, "deleted_unread": unread}
     check.examined = check.examined and replace(check.examined, operations=total)
+
+
+def _declared_unchecked(name: str, facts: ResourceFacts) -> Iterator[str]:
+    by_reason: dict[str, list[str]] = {}
+    for field, why in facts.plan.get("unchecked", ()):
+        by_reason.setdefault(why, []).append(field)
+    for why, fields in by_reason.items():
+        yield f"the field{'s' * (len(fields) > 1)} {', '.join(fields)} of {name}: {why}"
 
 
 def _left_out(name: str, facts: ResourceFacts, unread: int) -> Iterator[str]:
@@ -166,10 +180,13 @@ def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Ch
     return check
 
 
+def _may_have_copied(facts: ResourceFacts) -> bool:
+    return bool(facts.omissions or facts.excuses or facts.released)
+
+
 def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
     """A token that more objects have than requests have sent it shows a create that took effect twice."""
-    may_have_copied = facts.omissions or facts.excuses or facts.released
-    if check.verdict == UNKNOWN or may_have_copied or not facts.listing.get("strangers"):
+    if check.verdict == UNKNOWN or _may_have_copied(facts) or not facts.listing.get("strangers"):
         return check
     writes, sent, unanswered = ledger.writes, set[tuple[str, str]](), Counter[tuple[str, str]]()
     for row, values in writes.field_values.items():
@@ -198,7 +215,12 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     yield from (f"in {name}, the effect of {what}" for what in sorted(facts.excuses)[:_MAX_REASONS])
     if facts.foreign_edits:
         yield f"{plural(facts.foreign_edits, 'edit')} of objects in {name} that this test is not known to have created"
-    if facts.plan.get("has_list"):
+    if (shown := facts.listing.get("shown", 0)) < (present := facts.listing.get("present", 0)):
+        part = f"{grouped(shown)} of the test's {plural(present, 'object')}"
+        yield f"duplicates in {name}: its list shows only {part} with a value from text(); if it has pages, pass pages="
+    elif facts.listing.get("strangers") and _may_have_copied(facts):
+        yield f"duplicates in {name}: requests that are not checked may have copied objects"
+    elif facts.plan.get("has_list"):
         yield f"duplicates in {name} that its list does not show, or that have no value from text()"
     else:
         yield f"duplicates in {name}: pass list="

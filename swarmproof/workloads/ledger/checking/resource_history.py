@@ -9,7 +9,7 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.entry_values import fields_of
+from swarmproof.records.histories.entry_values import fields_of, token_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
@@ -30,6 +30,7 @@ class ResourceFacts:
     proof: dict[str, Any] = field(default_factory=dict)
     races: dict[str, dict[str, Any]] = field(default_factory=dict)
     listing: dict[str, Any] = field(default_factory=dict)
+    failure: dict[str, Any] = field(default_factory=dict)
     #: By what was left out and why, the paths of the objects.
     skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
     #: The objects of which nothing is required.
@@ -62,11 +63,24 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
         found[event.value["note"]].append(event.value)
     plan, proof, listing = ((found[kind] or [{}])[-1] for kind in (notes.PLAN, notes.PROOF, notes.LIST))
     facts = ResourceFacts(plan, proof, {note["race"]: note for note in found[notes.RACE]}, listing)
+    facts.failure = (found[notes.FAILURE] or [{}])[-1]
+    if "places" in proof:
+        ledger.steps = [_by_field(step, proof) for step in ledger.steps]
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
     for note in found[notes.CLEANED]:
         facts.left_behind = list(map(str, note["paths"]))
     return facts
+
+
+def _by_field(step: Step, proof: dict[str, Any]) -> Step:
+    """Pick the fields from a read, which was recorded by place."""
+    if step.kind != SAW or step.values == ABSENT:
+        return step
+    shown = dict(fields_of(step.values))
+    tokens = {name: token_of(value, name) for name, value in proof["omitted"].items()}
+    tokens |= {name: shown[place] for name, place in proof["places"].items() if place in shown}
+    return step._replace(values="\t".join(f"{name}\t{token}" for name, token in sorted(tokens.items())))
 
 
 class _Narrowing:

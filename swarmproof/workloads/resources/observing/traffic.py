@@ -16,10 +16,10 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import Moment
 from swarmproof.records.tracking.call_outcomes import CallOutcome, Kind
-from swarmproof.workloads.resources.clients import COVERED, WRITING, Call, covered
+from swarmproof.workloads.resources.clients import COVERED, WRITING, Call, covered, encoded
 from swarmproof.workloads.resources.declaration import RESOURCES
-from swarmproof.workloads.resources.observer import Observer, outcome_of
-from swarmproof.workloads.resources.relations import Relations
+from swarmproof.workloads.resources.observing.observer import Observer, outcome_of
+from swarmproof.workloads.resources.observing.relations import Relations
 from swarmproof.workloads.resources.routes import key_of
 from swarmproof.workloads.resources.turns import TURNS
 
@@ -84,8 +84,8 @@ def _on_call(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -
     except ValueError:
         return send()
     origin, path = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}", re.sub("//+", "/", parts.path)
-    has_query = bool(parts.query or arguments.get("params"))
-    call = Call(session, arguments, _text(arguments.get("method")).upper(), origin, prefix, path, has_query)
+    query = "&".join(filter(None, (parts.query, encoded(arguments.get("params")))))
+    call = Call(session, arguments, _text(arguments.get("method")).upper(), origin, prefix, path, query)
     traffic = _traffic(recorder.events)
     with covered(), TURNS.take(call.method, is_own=False):
         return traffic.send(call, send)

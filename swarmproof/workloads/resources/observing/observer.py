@@ -25,18 +25,18 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
-from swarmproof.workloads.resources.api import ABSENT, Exchange
+from swarmproof.workloads.resources.api import ABSENT, Exchange, headers_of
 from swarmproof.workloads.resources.clients import WRITING, Call
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import MISSING, leaves, trait_of, value_at
+from swarmproof.workloads.resources.documents import MISSING, leaves, marker, trait_of, value_at
+from swarmproof.workloads.resources.endpoint import filled_path
+from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login, mail
-from swarmproof.workloads.resources.proof import marker
-from swarmproof.workloads.resources.relations import Relations
+from swarmproof.workloads.resources.observing.relations import Relations
+from swarmproof.workloads.resources.observing.values import changed_fields, sent_values, shown_values, unsure_fields
 from swarmproof.workloads.resources.routes import Matcher, key_of, matches, shape_of
+from swarmproof.workloads.resources.templates import Placeholder
 
-#: Text that is stored as it is sent; and text that may not be, even if the response repeats it.
-_PLAIN: Final = re.compile(r"[a-z0-9](?:[a-z0-9_-]| (?! )){0,39}(?<! )")
-_REFORMATTED: Final = re.compile(r"\d+[-:./]\d|\s|.*\s$", re.DOTALL)
 #: A number, a duration or a date.
 _TIME: Final = re.compile(r"\d[\d:.T+ -]*[a-zZ]?")
 #: A process remembers so many objects and logins. Reads of older objects are not recorded.
@@ -73,7 +73,11 @@ class Observer:
         self._declared, self._ledger, self._routes = declared, declared.ledger, declared.routes
         self._matcher = Matcher(declared.routes)
         self._prefixes = {urlsplit(declared.ledger.host or "").path.rstrip("/"), ""}
-        self._checked = tuple(f"{name}." for name in declared.fields)
+        update = declared.routes.update
+        #: The members that every update has, which the proof has sent too.
+        self._envelope = dict(leaves(update and update.body))
+        #: By the method and path of an edit that has another path than the read, the object's key.
+        self._aliases: dict[tuple[str, str], str] = {}
         self._events, self._relations = log, relations
         self._watched = Counter[notes.Link]()
         self._numbers = itertools.count()
@@ -92,7 +96,8 @@ class Observer:
         fitting = [one for one in sorted(self._prefixes, key=len, reverse=True) if path.startswith(f"{one}/")]
         for one in fitting:
             rest = path[len(one) :]
-            if self._matcher.item(rest) or self._matcher.create(rest) is not None or self._matcher.is_parent(rest):
+            is_known = self._matcher.item(rest) or self._matcher.alias_methods(rest) or self._matcher.is_parent(rest)
+            if is_known or self._matcher.create(rest) is not None:
                 return one, rest
         return "", path
 
@@ -100,7 +105,8 @@ class Observer:
         """Return whether the path is that of its creates, or of one of its objects."""
         path = self._relative(call.path, call.prefix)[1]
         item = self._matcher.item(path)
-        return self._matcher.create(path) is not None or bool(item and not item[1])
+        is_alias = (call.method, key_of(path)) in self._aliases
+        return is_alias or self._matcher.create(path) is not None or bool(item and not item[1])
 
     def send(self, call: Call, send: Callable[[], Any], *, is_owned: bool) -> Any:
         """Send the request, and return its response. `is_owned`: some resource owns it."""
@@ -109,15 +115,18 @@ class Observer:
         key = key_of(item[0]) if item and not item[1] and len(path) <= MAX_KEY_LENGTH else ""
         if call.method not in WRITING:
             return self._read(call, send, key, base_url) if key and call.method == "GET" else send()
-        scope = self._matcher.create(path) if call.method == self._routes.create_method else None
+        if aliased := self._aliases.get((call.method, key_of(path))):
+            return self._send_edit(call, send, aliased, base_url)
+        scope = self._matcher.create(path) if call.method == self._routes.create.method else None
         if scope is not None and not (self._routes.chosen and key in self._owners):
             return self._create(call, send, scope, base_url)
         if key not in self._owners and matches(self._declared.harmless, f"{call.method} {path}"):
             return send()
-        if key and (call.method != "POST" or scope is not None):
-            edit = functools.partial(self._edit, call, send, key, base_url)
-            return edit() if call.method == "DELETE" else self.send_linked(edit, list(self._members(key, call.body())))
-        if item and item[1]:  # unless it is for a nested resource
+        is_alias, update = call.method in self._matcher.alias_methods(path), self._routes.update
+        is_edit = call.method != "POST" or scope is not None or (update and update.route == f"POST {self._routes.item}")
+        if key and is_edit and (key in self._owners or not is_alias):
+            return self._send_edit(call, send, key, base_url)
+        if item and item[1] and not is_alias:  # unless it is for a nested resource
             return send() if is_owned else self.send_linked(send, [self._action(call.method, path, *item)])
         if not (skip := self._unmapped(call.method, path, "the script")):
             return send()
@@ -125,6 +134,11 @@ class Observer:
         if key and key not in self._owners and self._is_search(call, response, key):
             self._skip(key, notes.LISTS, "")
         return response
+
+    def _send_edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
+        body = None if call.method == "DELETE" else call.members(self._routes.update)
+        edit = functools.partial(self._edit, call, send, key, base_url, body)
+        return self.send_linked(edit, list(self._members(key, body)))
 
     def on_other_client(self, method: str, path: str) -> None:
         """Another client is sending a writing request."""
@@ -148,7 +162,9 @@ class Observer:
         for name, value in leaves(body):
             forms = {name, with_value := f"{name}={value}"}
             declared = notes.EXACT if forms.intersection(self._declared.removed_by) else ""
-            if declared or not (forms.intersection(self._declared.harmless) or f"{name}.".startswith(self._checked)):
+            part = self._envelope.get(name, MISSING)
+            is_proved = self._declared.checks(name) or part == value or callable(part) or isinstance(part, Placeholder)
+            if declared or not (is_proved or forms.intersection(self._declared.harmless)):
                 cause = with_value if value is None or isinstance(value, bool) else name
                 link = notes.Link(notes.EDIT, cause, declared, name, may_expire=bool(_TIME.fullmatch(str(value))))
                 yield notes.Mention(link, key, traits=(trait_of(name, value),))
@@ -157,7 +173,10 @@ class Observer:
         """Return the skip for a request to an object, a parent or the collection, if it may change any object."""
         if matches(self._declared.harmless, f"{method} {path}"):
             return {}
-        if self._matcher.item(path):
+        if method in self._matcher.alias_methods(path):  # only the process that created an object knows its other ids
+            key = self._aliases.get((method, key_of(path)), "")
+            what = notes.OBJECT if key else notes.ANY
+        elif self._matcher.item(path):
             key, what = key_of(path), notes.OBJECT
         elif method == "DELETE" and self._matcher.is_parent(path):
             key, what = key_of(path), notes.CHILDREN
@@ -188,8 +207,7 @@ class Observer:
         for link, key in links.items():
             if key in after and after[key].status in (200, *ABSENT):
                 old, new = before[key].document, after[key].document
-                names = (*self._declared.fields, *marker(old, new))
-                changed = [name for name in names if value_at(old, name) != value_at(new, name)]
+                changed = [*changed_fields(self._declared.fields, old, new), *marker(old, new)]
                 effect = {"is_absent": after[key].status != 200, "changed": changed}
                 self.note(notes.SEEN, kind=link.kind, cause=link.cause, path=key, **effect)
         return response
@@ -204,7 +222,7 @@ class Observer:
         with gevent.Timeout(_MAX_READING_S if keys else None, exception=False):
             for key in dict.fromkeys(keys):
                 if login := self._owners.get(key, ("", None))[1]:
-                    reads[key] = login.get(self._routes.path_of(key))
+                    reads[key] = login.send(self._routes.get(self._routes.path_of(key)))
         return reads
 
     def note(self, note: str, **values: Any) -> int | None:
@@ -230,10 +248,6 @@ class Observer:
                 self._noted.add(mark)
             self.note(notes.SKIP, path=path, what=what, why=why, fields=list(fields), **more)
 
-    def _values(self, body: Any) -> dict[str, Any]:
-        values = {name: value_at(body, name) for name in self._declared.fields}
-        return {name: value for name, value in values.items() if value is not MISSING}
-
     def _block(self, kind: type[Write], call: Call, key: str, values: Mapping[str, Any] | None) -> Write:
         writer = self._ledger.writer_for("write", is_edit=True)
         block = kind(writer, key, (kind, call.method), None if values is None else values_of(values or _NO_FIELD))
@@ -247,7 +261,8 @@ class Observer:
 
     def _learn(self, call: Call, response: Any, base_url: str, ref: str = "") -> Login:
         """Tell the reader a user's login whenever it changes. It holds for the creates from `ref` on."""
-        login, user = Login.of(call, response, base_url), self._user(call)
+        declared = [self._routes.create] if ref else [self._routes.update, self._routes.delete]
+        login, user = Login.of(call, response, base_url).without(*declared), self._user(call)
         known = self._users[call.session][1]
         if known and not ref:  # an edit may renew the login, but its other headers are its own
             renewed = dict(login.headers)
@@ -259,30 +274,58 @@ class Observer:
         return login
 
     def _create(self, call: Call, send: Callable[[], Any], scope: dict[str, str], base_url: str) -> Any:
-        routes, body, user = self._routes, call.body(), self._user(call)
-        values = self._values(body)
-        key = key_of(routes.item_path(scope)) if routes.chosen else ""
+        routes, body, user = self._routes, call.members(self._routes.create), self._user(call)
+        values, key = sent_values(self._declared.fields, body, is_update=False), self._key_in(scope, body)
         with self._block(_Create, call, f"{user}{next(self._numbers):07x}", values) as ref:
             if key:
                 ref.assign(key)
                 self._remember(key, user, None)
             response = send()
             document, is_ok = call.document(response), 200 <= (response.status_code or 0) < 300
-            if is_ok and not key and (assigned := routes.assigned_in(document)):
-                path = routes.item_path(scope | assigned)
-                ref.assign(key := key_of(path)[:MAX_KEY_LENGTH])
+            ids = routes.identify(body, document, headers_of(response)) if is_ok else None
+            if ids:
+                ref.assign(key := self._key_of(scope | ids))
         if is_ok:
             login = self._learn(call, response, base_url, str(ref))
+            if routes.needs_list and (ids := self._look_up(login, str(ref), scope, body)):
+                ref.assign(key := self._key_of(scope | ids))
             self._remember(key, user, login)
-            if key:
+            if ids is not None:
+                self._add_aliases(key, scope | ids)
                 self._relations.created(self._declared, key, str(ref), [scope[name] for name in routes.scope], body)
             if (parent := tuple(scope[name] for name in routes.scope)) not in self._parents:
-                self._first_under(parent, login, ref=str(ref), scope=scope, body=body, document=document)
+                self._first_under(parent, login, ref=str(ref), scope=scope, body=body, ids=ids)
         if key:
-            self._qualify(call, response, key, values, document)
+            self._qualify(call, response, key, unsure_fields(self._declared.fields, values, document, routes.create))
             if not isinstance(body, dict):
                 self._skip("", notes.NOTHING, "the contents that creates sent in a body that is no JSON object")
         return response
+
+    def _key_of(self, placeholders: Mapping[str, Any]) -> str:
+        return key_of(self._routes.item_path(placeholders))[:MAX_KEY_LENGTH]
+
+    def _key_in(self, scope: dict[str, str], body: Any) -> str:
+        """Return the key of a new object if its create already says it, so that it is read even without a response."""
+        if (ids := self._routes.own_ids(body)) is None:
+            return ""
+        key = self._key_of(scope | ids)
+        return "" if ids and key in self._owners else key
+
+    def _look_up(self, login: Login, ref: str, scope: dict[str, str], body: Any) -> dict[str, Any] | None:
+        """Find a new object in the list. If a fault or the end of the load prevents that, the reader tries again."""
+        ids = None
+        try:
+            with (api := login.api()).session:
+                return (ids := listed_ids(api.exchange, self._routes, scope, body))
+        finally:
+            if ids is None:
+                mail().send(self._ledger.name, ref=ref, scope=scope, unlisted=json.dumps(body))
+
+    def _add_aliases(self, key: str, placeholders: Mapping[str, Any]) -> None:
+        for edit in self._routes.aliases:
+            self._aliases[edit.method, key_of(filled_path(edit.path, placeholders))] = key
+            if len(self._aliases) > _MAX_OBJECTS:
+                del self._aliases[next(iter(self._aliases))]
 
     def _remember(self, key: str, user: str, login: Login | None) -> None:
         self._owners[key] = user, login
@@ -290,7 +333,7 @@ class Observer:
             del self._owners[next(iter(self._owners))]
 
     def _first_under(
-        self, parent: tuple[str, ...], login: Login, *, ref: str, scope: dict[str, str], body: Any, document: Any
+        self, parent: tuple[str, ...], login: Login, *, ref: str, scope: dict[str, str], body: Any, ids: Any
     ) -> None:
         """Offer the create as an example. Under one parent, a global id can equal a number that counts from 1."""
         if len(self._parents) >= _VERIFIED_PARENTS:
@@ -298,20 +341,20 @@ class Observer:
         self._parents.add(parent)
         mail().send(self._ledger.name, ref=ref, scope=scope, body=json.dumps(body))
         routes = self._routes
-        if not parent or self._ledger.within_s or not (assigned := routes.assigned_in(document)):
+        if not parent or self._ledger.within_s or not ids:
             return
-        read = login.get(routes.item_path(scope | assigned))
-        if read.status == 404 or (read.ok and routes.assigned_in(read.document) not in (None, assigned)):
+        read = login.send(routes.read.request(scope | ids))
+        if read.status == 404 or (read.ok and routes.shows_other(read.document, ids)):
             self._skip("", notes.DOUBT, f"the id of a new object does not lead to it; check id=: {read}")
 
-    def _edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
-        body = None if call.method == "DELETE" else call.body()
-        values = self._values(body)
+    def _edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str, body: Any) -> Any:
+        fields, update = self._declared.fields, self._routes.update
+        values = sent_values(fields, body, is_update=True)
         if self._in_flight[key]:
             self._skip(key, notes.FIELDS, notes.SHARED)
         if call.method != "DELETE":
             self._check_body(call.method, key, body, values)
-        elif call.has_query:
+        elif not self._routes.delete.declares(call.query):
             self._skip(key, notes.FIELDS, notes.QUERY)
         response = None
         self._in_flight[key] += 1
@@ -325,12 +368,13 @@ class Observer:
             is_done = response is not None and 200 <= (response.status_code or 0) < 300
             self._relations.update(self._relations.item(key, self._declared), body, replaces=is_done)
             if response is None:
-                self._qualify(call, None, key, values, None)
+                self._qualify(call, None, key, unsure_fields(fields, values, None, update))
         status = response.status_code or 0
         if status >= 500 and key not in self._owners:  # it has no recorded end, and may have overlapped another edit
             self._skip(key, notes.FIELDS, notes.SHARED)
         if status != 412 and status not in self._ledger.refused:
-            self._qualify(call, response, key, values, call.document(response) if 200 <= status < 300 else None)
+            reply = call.document(response) if 200 <= status < 300 else None
+            self._qualify(call, response, key, unsure_fields(fields, values, reply, update))
         if 200 <= status < 300:
             self._learn(call, response, base_url)
             if call.method == "DELETE" and self._routes.chosen:
@@ -343,15 +387,20 @@ class Observer:
         if not isinstance(body, dict):
             self._skip(key, notes.OBJECT, f"a {method} had a body that is no JSON object, such as a form or JSON Patch")
             return
-        ids = [value_at(body, path) for path in (*routes.ids, routes.names[-1])]
+        ids = [
+            value_at(body, path)
+            for path in (*routes.id_paths, routes.names[-1])
+            if not isinstance(self._envelope.get(path), Placeholder)
+        ]
         if any(one is not MISSING and f"/{one}" not in key for one in ids):
             self._skip(key, notes.OBJECT, f"a {method} changed the id", removes=True)
-        if method == "PUT" and (omitted := [name for name in fields if name not in values]):
-            self._skip(key, notes.FIELDS, "a PUT omitted it, which may reset it", omitted)
+        is_whole = routes.update.is_whole if routes.update and routes.update.method == method else method == "PUT"
+        if is_whole and (omitted := [field.name for field in fields if field.name not in values]):
+            self._skip(key, notes.FIELDS, f"a {method} omitted it, which may reset it", omitted)
 
-    def _qualify(self, call: Call, response: Any, key: str, values: Mapping[str, Any], document: Any) -> None:
-        """Note the values that may be stored in another form, and a success that the script rejects."""
-        if unsure := [name for name, value in values.items() if not _is_kept(value, value_at(document, name))]:
+    def _qualify(self, call: Call, response: Any, key: str, unsure: Sequence[str]) -> None:
+        """Note the fields whose values may be stored in another form, and a success that the script rejects."""
+        if unsure:
             self._skip(key, notes.FIELDS, "the application may store the value in another form; use text()", unsure)
         if response is not None and call.arguments.get("catch_response") and 200 <= (response.status_code or 0) < 300:
             failure = response.failure
@@ -368,30 +417,19 @@ class Observer:
         """Another login, or a query, may show an object in another form."""
         began, (user, login) = time.monotonic(), self._owners.get(key, ("", None))
         response = send()
-        if login is None or call.has_query or response.status_code not in (200, 404, 410):
+        if login is None or not self._routes.read.declares(call.query) or response.status_code not in (200, 404, 410):
             return response
         if getattr(response, "history", None) or self._events is not recorder.events:
             return response
-        if user != self._user(call) and Login.of(call, response, base_url).headers != login.headers:
-            return response
+        if user != self._user(call):
+            declared = self._routes.create, self._routes.read
+            if Login.of(call, response, base_url).without(*declared).headers != login.without(*declared).headers:
+                return response
         if response.status_code != 200:
             self._ledger.saw(key, None, since=began)
-        elif values := self._values(call.document(response)):
+        elif values := shown_values(self._declared.fields, call.document(response)):
             self._ledger.saw(key, values, since=began)
         return response
-
-
-def _is_kept(sent: Any, echoed: Any) -> bool:
-    """Return whether a read can be expected to show the value as it was sent."""
-    if echoed is not MISSING and echoed != sent:
-        return False
-    if isinstance(sent, str):
-        return not _REFORMATTED.match(sent) and (echoed is not MISSING or bool(_PLAIN.fullmatch(sent)))
-    if isinstance(sent, dict) and echoed is not MISSING:
-        return all(_is_kept(part, part) for part in sent.values())
-    if isinstance(sent, list) and echoed is not MISSING:  # a read may show a longer one in another order
-        return len(sent) < 2 and all(_is_kept(part, part) for part in sent)
-    return isinstance(sent, int) or (sent is None and echoed is None)
 
 
 def _listed(document: Any) -> list[Any]:

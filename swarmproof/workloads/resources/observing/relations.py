@@ -92,7 +92,7 @@ class Relations:
             known = item.values.pop(member, ()) if replaces else item.values.get(member, ())
             value = _as_id(given)
             # Most values from `text()` are mere contents. One that names another object has been sent before.
-            is_content = self.add_text(value) and item.declared and member in item.declared.fields
+            is_content = self.add_text(value) and item.declared and item.declared.checks(member)
             if not value or is_content or not item.ids:
                 continue
             if value not in known:

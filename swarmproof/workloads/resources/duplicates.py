@@ -1,0 +1,70 @@
+"""Searches a resource's list, after the final read, for objects whose ids no create returned."""
+
+import contextlib
+import itertools
+from collections.abc import Iterator
+from typing import Any, Final
+from urllib.parse import quote
+
+from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.entry_values import digest_of, token_of
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadError, describe
+from swarmproof.workloads.resources.api import Exchange, Unproved
+from swarmproof.workloads.resources.auditor import Auditor
+from swarmproof.workloads.resources.documents import is_token
+from swarmproof.workloads.resources.endpoint import Request
+from swarmproof.workloads.resources.listing import row_id, row_member, rows_of
+from swarmproof.workloads.resources.routes import Matcher, key_of
+
+#: So many objects of a list are looked at, and so many that no create accounts for are recorded.
+_MAX_LISTED: Final = 200_000
+_MAX_STRANGERS: Final = 5000
+#: The lists of so many parents are read.
+_MAX_PARENTS: Final = 100
+
+
+def record_list(auditor: Auditor) -> None:
+    """Record the unique texts of those objects, and how many of the test's objects the list has shown."""
+    assert auditor.proof is not None
+    routes, matcher, problem = auditor.declared.routes, Matcher(auditor.declared.routes), ""
+    placeholders = {key: matcher.placeholders(quote(key)) for key in auditor.refs}
+    ids = {key: found.get(routes.names[-1], "") for key, found in placeholders.items()}
+    known = {*ids.values(), *(key.rpartition("/")[2] for key in ids)}
+    listed, comparable, strangers = set[str](), set[str](), dict[str, dict[str, str]]()
+    try:
+        for row in itertools.islice(_rows(auditor, list(placeholders.values())), _MAX_LISTED):
+            if (found := row_id(routes, row)) is None:
+                raise BrokenReader(f"list= must give objects that have their {routes.row_ids[0]}")
+            listed.add(name := key_of(str(found)))
+            values = {field: row_member(row, place) for field, place in auditor.proof.places.items()}
+            if texts := {field: digest_of(token_of(value)) for field, value in values.items() if is_token(value)}:
+                comparable.add(name)
+                if name not in known and len(strangers) < _MAX_STRANGERS:
+                    strangers[name] = texts
+    except Exception as error:
+        problem = str(error) if isinstance(error, Unproved) else describe(error)
+    if auditor.present and known.isdisjoint(listed):  # its rows may have other ids than the paths
+        strangers.clear()
+    counts = {"present": len(auditor.present), "shown": sum(ids.get(key) in comparable for key in auditor.present)}
+    auditor.note(notes.LIST, strangers=list(strangers.values()), problem=problem, **counts)
+
+
+def _rows(auditor: Auditor, objects: list[dict[str, str]]) -> Iterator[Any]:
+    """`objects` has the placeholders of the test's objects, whose parents each have a list."""
+    declared, routes = auditor.declared, auditor.declared.routes
+    with auditor.client(auditor.own_login()) as client:
+        if declared.listing is not None:
+            yield from declared.listing(client)
+            return
+
+        def send(request: Request) -> Exchange:
+            return Exchange.of(request, client.get(request.url, headers=request.headers))
+
+        assert routes.listing is not None
+        scope = auditor.scope()
+        yield from rows_of(send, routes, scope)
+        own = tuple(str(scope[name]) for name in routes.listing.names)
+        parents = {tuple(str((scope | found)[name]) for name in routes.listing.names) for found in objects} - {own}
+        for parent in sorted(parents)[:_MAX_PARENTS]:
+            with contextlib.suppress(Unproved, ReadError):  # it may be deleted or another user's; the counts show that
+                yield from rows_of(send, routes, scope | dict(zip(routes.listing.names, parent, strict=True)))

@@ -1,0 +1,122 @@
+"""Reads the list of a resource's objects, page by page.
+
+Nothing here can know that it has seen the last page. Callers conclude only from the rows that they got.
+"""
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import urlsplit
+
+from swarmproof.workloads.resources.api import Exchange, Unproved
+from swarmproof.workloads.resources.documents import is_token, leaves, members, name_of, value_at
+from swarmproof.workloads.resources.endpoint import Endpoint, Request
+from swarmproof.workloads.resources.ids import is_id
+from swarmproof.workloads.resources.routes import Routes
+
+if TYPE_CHECKING:
+    from swarmproof.workloads.resources.own_objects import Objects
+
+#: For the one search for duplicates; and for the search for a new object, which follows each create.
+MAX_PAGES: Final = 2000
+_MAX_SEARCHED_PAGES: Final = 50
+_NEXT_LINK: Final = re.compile(r'<([^<>]*)>[^<]*?\brel="?next\b')
+
+Send = Callable[[Request], Exchange]
+
+
+def rows_of(send: Send, routes: Routes, values: Mapping[str, Any], max_pages: int = MAX_PAGES) -> Iterator[Any]:
+    """`values` fills the placeholders. Raises Unproved."""
+    listing = routes.listing
+    assert listing is not None
+    request, previous, count = listing.request(values), None, 0
+    for number in range(1, max_pages + 1):
+        page = send(request)
+        if previous and page.status in (400, 404, 416):  # beyond the last page
+            return
+        if not (rows := _rows_in(page, routes, listing.rows)) or rows == previous:
+            return
+        yield from rows
+        previous, count = rows, count + len(rows)
+        if not (query := _next_query(listing, values, page, number, count)):
+            return
+        request = replace(listing.request(values), query=query)
+
+
+def _rows_in(page: Exchange, routes: Routes, declared: str) -> list[Any]:
+    """A page without rows may omit its list."""
+    if not page.ok or (page.document is None and page.text.strip() not in ("", "null")):
+        raise Unproved("", page)
+    if isinstance(page.document, list):
+        return page.document
+    lists = {path: rows for path, rows in leaves(page.document) if isinstance(rows, list) and declared in ("", path)}
+    found = [path for path, rows in lists.items() if rows and row_id(routes, rows[0]) is not None]
+    found = [path for path in lists if routes.row_ids[0].startswith(f"{path}.")] or found
+    if len(found) > 1:
+        raise Unproved("the response has several lists", page, f'name one, as in Endpoint(..., rows="{found[0]}")')
+    return lists[found[0]] if found else []
+
+
+def _next_query(listing: Endpoint, values: Mapping[str, Any], page: Exchange, number: int, count: int) -> str:
+    """Only the query of a link is used, so the login goes to no other host or path."""
+    if pages := listing.pages:
+        place = (
+            value_at(page.document, pages.cursor) if pages.cursor else count if pages.offset else pages.first + number
+        )
+        following = replace(listing, query={**listing.query, pages.parameter: place})
+        return following.request(values).query if is_id(place) else ""
+    links = _NEXT_LINK.findall(page.headers.get("link", ""))
+    links += [url for path, url in leaves(page.document) if "next" in path.lower() and isinstance(url, str)]
+    return next((urlsplit(url[url.index("?") :]).query for url in links if "?" in url), "")
+
+
+def row_member(row: Any, path: str) -> Any:
+    """The rows of a list often lack the envelope of a single object, such as "data"."""
+    while "." in path and isinstance(row, dict) and path.partition(".")[0] not in row:
+        path = path.partition(".")[2]
+    return value_at(row, path)
+
+
+def row_id(routes: Routes, row: Any) -> Any:
+    """Return None if it has none."""
+    return next(filter(is_id, (row_member(row, path) for path in routes.row_ids)), None)
+
+
+def new_ids(send: Send, routes: Routes, values: Mapping[str, Any], create: Exchange) -> dict[str, Any] | None:
+    """Return the ids of the object that a create has made, from the list if need be; None if one is missing."""
+    if routes.needs_list:
+        return listed_ids(send, routes, values, create.sent)
+    return routes.identify(create.sent, create.document, create.headers)
+
+
+def listed_ids(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> dict[str, Any] | None:
+    return routes.identify(created, None, {}, _find_row(send, routes, values, created))
+
+
+def _find_row(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> Any:
+    """Return the row with the unique texts of a create's body, or None."""
+    texts = [(name_of(path), text) for path, text in leaves(created) if is_token(text) and text not in values.values()]
+    try:
+        for row in rows_of(send, routes, values, _MAX_SEARCHED_PAGES) if texts else ():
+            shown = [(name_of(path), value) for path, value in members(row)]
+            found = [text for _, text in texts if any(text == value for _, value in shown)]
+            if found and all(text in found or name not in dict(shown) for name, text in texts):
+                return row
+    except Unproved:
+        pass
+    return None
+
+
+def prove_list(objects: "Objects") -> Endpoint:
+    """Return the list of the routes if it shows a new object under its id. Raises Unproved."""
+    routes, subject = objects.routes, objects.create()
+    assert routes.listing is not None
+    wanted = str(subject.values[routes.names[-1]])
+    try:
+        rows = rows_of(objects.send, routes, subject.values, _MAX_SEARCHED_PAGES)
+        if not any(str(row_id(routes, row)) == wanted for row in rows):
+            raise Unproved("the list does not show a new object", objects.send(routes.listing.request(subject.values)))
+    finally:
+        objects.delete(subject.path)
+    return routes.listing

@@ -1,0 +1,1 @@
+"""The side of the users: their requests to a resource are recognized and recorded."""

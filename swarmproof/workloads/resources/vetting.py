@@ -1,0 +1,78 @@
+"""Tries whether a field's given values can be sent in any order and to any object, before `new api` declares them.
+
+Unlike free text, a flag, a state or a position often has a meaning, which a check would take for a loss.
+"""
+
+from typing import Any
+
+from swarmproof.workloads.resources.api import Exchange, Unproved
+from swarmproof.workloads.resources.documents import MISSING, token
+from swarmproof.workloads.resources.endpoint import Endpoint
+from swarmproof.workloads.resources.fields import Field
+from swarmproof.workloads.resources.own_objects import Object, Objects
+from swarmproof.workloads.resources.places import Places
+
+
+class Vetting:
+    """`text` is a proved field of free text, if there is one."""
+
+    def __init__(self, objects: Objects, update: Endpoint, field: Field, text: Field | None) -> None:
+        self._objects, self._update, self._field, self._text = objects, update, field, text
+        self._spares = [subject := objects.create()]
+        self._places = Places(subject.edits.created, subject.read.document, objects.routes.id_paths)
+        self._original = self._shown(subject.read)
+
+    def run(self) -> None:
+        """Raises Unproved if the field cannot be checked. An edit without effect is left for the proof to find."""
+        subject, values = self._spares[0], self._field.values
+        try:
+            shown = [self._try(subject, value) for value in values]
+            self._set(subject, values[0], "it cannot be changed back")
+            differs = any(read not in (sent, MISSING) for sent, read in zip(values, shown, strict=True))
+            if differs and len(set(map(repr, shown))) == len(values):
+                raise Unproved("it is stored in another form", subject.read)
+        finally:
+            for spare in self._spares:
+                self._remove(spare)
+
+    def _try(self, subject: Object, value: Any) -> Any:
+        """Return what a read shows for that value."""
+        objects = self._objects
+        self._set(subject, value, "")
+        shown = self._read(subject)
+        self._spares.append(other := objects.create())
+        self._set(other, value, "two objects cannot have the same value")
+        if self._read(subject) != shown:
+            raise Unproved("it changes by itself, or with other objects", subject.read)
+        if self._text and not (reply := objects.send(other.edits.request(self._update, {self._text: token()}))).ok:
+            raise Unproved("one of its values prevents other edits", reply)
+        if not (reply := objects.delete(other.path)).ok:
+            if self._remove(self._spares.pop()):
+                raise Unproved("one of its values prevents a deletion", reply)
+            return shown
+        self._spares.pop()
+        if (read := objects.get(other.path)).status == 200 and self._shown(read) not in (shown, MISSING):
+            raise Unproved("a deletion changes it", read)
+        return shown
+
+    def _set(self, spare: Object, value: Any, otherwise: str) -> None:
+        if not (reply := self._objects.send(spare.edits.request(self._update, {self._field: value}))).ok:
+            raise Unproved(otherwise, reply)
+        spare.edits.current[self._field] = value
+
+    def _read(self, spare: Object) -> Any:
+        if (read := self._objects.get(spare.path)).status != 200:
+            raise Unproved("one of its values hides the object", read)
+        spare.saw(read)
+        return self._shown(read)
+
+    def _shown(self, read: Exchange) -> Any:
+        return self._places.value(self._field, read.document)
+
+    def _remove(self, spare: Object) -> bool:
+        """Undo the edit first, which may hide or protect the object."""
+        if (current := spare.edits.current.get(self._field, self._original)) != self._original:
+            value = self._field.after(current) if self._original in (MISSING, None) else self._original
+            self._objects.send(spare.edits.request(self._update, {self._field: value}))
+            self._objects.get(spare.path)
+        return self._objects.delete(spare.path).ok
