@@ -33,6 +33,8 @@ class Created(NamedTuple):
     values: dict[str, Any]
     edits: Edits
     reply: Any
+    #: The unique texts that were sent to it. After a loss, another user's object may get its id.
+    texts: set[str]
 
 
 @dataclass(frozen=True)
@@ -95,6 +97,7 @@ class Objects:
 
     def create(self, client: Any) -> Created | None:
         routes, values = self.routes, self.scope(client)
+        inherited = _texts_in(values)
         if routes.chosen:
             values[routes.chosen] = token()
         body = fill(self.body, values)
@@ -112,14 +115,15 @@ class Objects:
         self.existing[path := routes.item_path(values)] = self.name
         edits = Edits(values, body)
         edits.include(self.fields)
-        return Created(path, values, edits, reply.document)
+        return Created(path, values, edits, reply.document, _texts_in([body, values]) - inherited)
 
     def read(self, client: Any, one: Created) -> bool | None:
-        """Return whether the path still leads to an object of the test; None if the read failed."""
+        """Return whether the path still leads to this object; None if the read failed."""
         read = _send(client, self.routes.read, self.routes.get(one.path))
         if read.ok:
             one.edits.shown = read.document
-            return bool(OUR_TEXT.search(read.text))
+            shown = _texts_in(read.text)
+            return bool(shown & one.texts if one.texts else shown)
         return False if read.status in GONE else None
 
     def update(self, client: Any, one: Created) -> None:
@@ -131,6 +135,8 @@ class Objects:
             *(field for field in self.fields if update.is_whole and field not in current),
         }
         changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}
+        if one.texts:
+            one.texts.update(_texts_in(changes))
         if _send(client, update, one.edits.request(update, changes)).ok:
             current.update(changes)
 
@@ -142,6 +148,10 @@ class Objects:
         finally:
             if not is_deleted:
                 self.existing[one.path] = self.name
+
+
+def _texts_in(document: Any) -> set[str]:
+    return {text.lower() for part in parts_of(document) for text in OUR_TEXT.findall(str(part))}
 
 
 def _send(client: Any, endpoint: Endpoint, request: Request) -> Exchange:

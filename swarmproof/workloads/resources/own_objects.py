@@ -41,7 +41,7 @@ class Object:
 class Objects:
     """Creates, edits and deletes swarmproof's own objects. No other object is ever changed.
 
-    `example()` returns the body of a create or a template for it, and `scope` fills the placeholders of the create path.
+    `example()` returns the body of a create or its template, and `scope` fills the placeholders of the create path.
     """
 
     def __init__(

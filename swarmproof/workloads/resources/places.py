@@ -5,8 +5,8 @@ field's place is chosen by its name and by where the object is, and only then co
 the object has no member of that name.
 """
 
-import os
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from typing import Any
 
 from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, members, name_of, value_at
@@ -66,7 +66,7 @@ class Places:
         return any(parent.endswith(f".{nesting}") for parent in parents for nesting in inner)
 
     def _rank(self, field: Field, path: str) -> tuple[int, int, bool]:
-        beside_id = len(os.path.commonprefix([self._id, path.split(".")]))
+        beside_id = _shared(self._id, path.split("."))
         return beside_id, _shared_ending(field.name, path), f".{path}".endswith(f".{field.name}")
 
 
@@ -92,7 +92,12 @@ def _outermost(homes: Sequence[str]) -> list[str]:
 
 
 def _shared_ending(*paths: str) -> int:
-    return len(os.path.commonprefix([list(map(name_of, reversed(path.split(".")))) for path in paths]))
+    return _shared(*(map(name_of, reversed(path.split("."))) for path in paths))
+
+
+def _shared(*paths: Iterable[str]) -> int:
+    """Count the steps with which they all begin."""
+    return len(list(takewhile(lambda steps: len(set(steps)) == 1, zip(*paths, strict=False))))
 
 
 def _parent(path: str) -> str:

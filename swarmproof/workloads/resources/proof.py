@@ -215,7 +215,7 @@ class _UpdateProver:
         return shown
 
     def _try_field(self, item: Field) -> None:
-        for _ in item.values or [None]:
+        for _ in range(len(item.values) or 1):
             self._try_edit(item)
 
     def _try_edit(self, item: Field, if_match: str = "") -> None:

@@ -32,7 +32,7 @@ class Resource:
     `path` is that of one object. `fields` are the members to check, as dotted paths in a request or as `Field`s, and
     `unchecked` maps others to the reason that the result gives. `id` is the dotted path of the id in the response to a
     create, "header:Location", "sent:name" or "list:id"; for several placeholders, a list or dict of them. With
-    `create="PUT /notes/{id}"` the client chooses it. `create`, `read`, `update`, `delete` and `list` take an `Endpoint`.
+    `create="PUT /notes/{id}"` the client chooses it. Each request can also be given as an `Endpoint`.
 
     swarmproof creates objects of its own, to prove what it relies on and for the races. `example()` returns a body for
     one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the

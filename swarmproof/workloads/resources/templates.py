@@ -2,9 +2,10 @@
 
 import re
 import secrets
+import string
 import uuid
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from typing import Any, Final
 
 from swarmproof.workloads.resources.documents import token
@@ -14,13 +15,14 @@ TEXT: Final[Callable[[], str]] = token
 UUID: Final[Callable[[], str]] = lambda: str(uuid.uuid4())  # noqa: E731
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True)
 class Text:
     """New random text for a member that `TEXT` does not fit: `length` of `chars`, between `prefix` and `suffix`."""
 
+    length: int
+    _: KW_ONLY
+    chars: str = string.ascii_lowercase
     prefix: str = ""
-    chars: str = "0123456789abcdef"
-    length: int = 10
     suffix: str = ""
 
     def __call__(self) -> str:

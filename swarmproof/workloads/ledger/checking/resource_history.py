@@ -65,7 +65,7 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     facts = ResourceFacts(plan, proof, {note["race"]: note for note in found[notes.RACE]}, listing)
     facts.failure = (found[notes.FAILURE] or [{}])[-1]
     if "places" in proof:
-        ledger.steps = [_by_field(step, proof) for step in ledger.steps]
+        ledger.steps = Steps(_by_field(step, proof) for step in ledger.steps)
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
     for note in found[notes.CLEANED]:
