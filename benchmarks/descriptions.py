@@ -15,8 +15,9 @@ from typing import Any
 import ryaml
 
 from swarmproof.commands.new.api.bodies import BodyBuilder
-from swarmproof.commands.new.api.candidates import find_candidates
+from swarmproof.commands.new.api.candidates import find_candidates, other_writes
 from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.fields import editable_fields
 from swarmproof.commands.new.api.parsing import parse
 
 BUDGET_CPU_S = 2.0
@@ -50,8 +51,10 @@ def read(name: str, data: bytes) -> tuple[int, int]:
     for one in candidates:
         if not one.skipped:
             with contextlib.suppress(Unusable):
-                body = description.body(one.described_create, one.method.lower())
-                bodies += bool(BodyBuilder(description, body, lambda _: None).template())
+                bodies += bool(BodyBuilder(description, one.creates[0].schema, lambda _: None).template())
+            for update in one.updates:
+                editable_fields(description, one, update)
+    other_writes(description, candidates)
     return len(candidates), bodies
 
 

@@ -1,52 +1,46 @@
-"""The smallest body that a create may accept: required members only, and those that a refusal names.
+"""The smallest body that an operation may accept: required members only, and those that a refusal names.
 
-A body is first a template, with `Fresh` where each request needs a new value and `Reference` for another object's id.
+A body is first a template, with functions for new values and a `Reference` for another object's id.
 """
 
-import math
+import contextlib
 import re
-import uuid
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from enum import Enum
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from typing import Any, Final
 
+from swarmproof.commands.new.api import values
 from swarmproof.commands.new.api.candidates import Candidate
-from swarmproof.commands.new.api.description import Description, Node, Unusable, sequence, text
-from swarmproof.commands.new.api.refusals import singular, why_field_is_refused, words
-from swarmproof.workloads.resources.documents import token
+from swarmproof.commands.new.api.description import TYPE_TAG, Description, Node, Unusable, number, sequence, text
+from swarmproof.commands.new.api.fields import is_envelope, preferred_branches, text_paths
+from swarmproof.commands.new.api.operations import Declared
+from swarmproof.commands.new.api.refusals import (
+    is_name,
+    may_be_sent_empty,
+    names_id,
+    noun,
+    singular,
+    why_field_is_refused,
+    words,
+)
+from swarmproof.workloads.resources.documents import leaves
+from swarmproof.workloads.resources.templates import TEXT, Placeholder, Text
 
 #: Of one body. Required members that contain themselves end here.
-_MAX_DEPTH: Final = 5
-_MAX_VALUES: Final = 200
-_MAX_ITEMS: Final = 5
-_MAX_NUMBER: Final = 10**9
+_MAX_DEPTH: Final = 8
+_MAX_VALUES: Final = 500
+#: The optional texts that are tried for a body that has none.
+_MAX_TEXTS: Final = 8
 #: Of a refusal: how much is searched for names, and how many members one refusal may add.
 _MAX_REFUSAL_VALUES: Final = 500
 _MAX_ADDED: Final = 3
-#: For an integer that may be the id of an object that the description lacks, such as `ticket`.
-_UNUSED_ID: Final = 1_987_654_321
-_QUANTITIES: Final = frozenset(
-    "age amount capacity count day duration height length level limit max min minute position price priority quantity "  # noqa: SIM905
-    "rank rating score second size slot stock time timeout total value version weight width year".split()
-)
-#: Of those, the ones that may identify an object, as the year of a budget does.
-_ORDINALS: Final = frozenset({"day", "level", "position", "rank", "slot", "version", "year"})
 #: Such a member may identify an object by its default, if a create omits it.
 _KEYS: Final = frozenset({"id", "key", "name", "slug", "code", "language", "lang", "locale"})
-_TOKEN_CHARS: Final = len(token())
-
-#: Only such names and constants are taken from a description. An address cannot be spelled this way.
-NAME: Final = re.compile(r"[A-Za-z_@$][A-Za-z0-9_:-]{0,63}")
-_CONSTANT: Final = re.compile(
-    r"[A-Za-z0-9_ #+-]{0,64}|v?\d{1,4}(\.\d{1,4}){1,2}|(?!localhost)[a-z]{1,20}/[a-z0-9+-]{1,20}"
-)
-_CHOICE: Final = re.compile(r"[A-Za-z0-9_ #+./-]{0,64}")
-_BY_FORMAT: Final = {"date": "2031-01-02", "date-time": "2031-01-02T03:04:05Z", "time": "03:04:05", "decimal": "1"}
-#: Free text that is safe to edit, the likeliest first. Names come last, because a new one may move the object.
-_PROSE: Final = ("description", "body", "comment", "note", "content", "text", "summary", "remark", "value", "title")
+#: For a numeric id that the client chooses. Most frameworks accept a number in a string.
+_NEW_NUMBER: Final = Text(9, chars="0123456789", prefix="1")
+#: Servers often need one of these without saying so.
 _LABELS: Final = ("name", "title")
 #: The keys of error documents, and the members in which they repeat the request.
 _ERROR_KEYS: Final = frozenset(
@@ -55,93 +49,59 @@ _ERROR_KEYS: Final = frozenset(
 _ECHOES: Final = frozenset({"input", "request_body", "body", "url", "exc_info"})
 
 
-class Fresh(Enum):
-    TEXT = "text"
-    UUID = "uuid"
-
-
 @dataclass(frozen=True)
 class Reference:
     """The id of the one object of that resource which all bodies share."""
 
     name: str
     target: Candidate
+    #: The member of that object to send, if not its id: JSON-LD refers by `@id`.
+    member: str = ""
 
 
-def fill(template: Any, references: Mapping[Reference, Any]) -> Any:
+Refer = Callable[[str], Candidate | None]
+
+
+def with_references(template: Any, references: Mapping[Reference, Any]) -> Any:
+    """Return the template with the values of its references."""
     if isinstance(template, dict):
-        return {name: fill(one, references) for name, one in template.items()}
+        return {name: with_references(one, references) for name, one in template.items()}
     if isinstance(template, list):
-        return [fill(one, references) for one in template]
-    if isinstance(template, Fresh):
-        return token() if template is Fresh.TEXT else str(uuid.uuid4())
+        return [with_references(one, references) for one in template]
     return references[template] if isinstance(template, Reference) else template
 
 
-def values_in(template: Any) -> Iterator[Any]:
-    if isinstance(template, dict | list):
-        for one in template.values() if isinstance(template, dict) else template:
-            yield from values_in(one)
-    else:
-        yield template
+def update_template(description: Description, candidate: Candidate, update: Declared, refer: Refer) -> dict[str, Any]:
+    """Return the members that every update must have. Raises Unusable."""
+    return BodyBuilder(description, update.schema, refer, known=path_members(candidate, update)).required()
 
 
-def text_fields(description: Description, body: Any, *, is_nested: bool = False) -> list[str]:
-    """Return the dotted paths of the members that take any short text, the safest first."""
-    schema, found = description.schema(body), []
-    for name, given in schema["properties"].items():
-        try:
-            member = description.schema(given)
-            if not NAME.fullmatch(name) or member.get("readOnly") or why_field_is_refused(name, member):
-                continue
-            if _is_free_text(name, member):
-                found.append(name)
-            elif member["type"] == "object" and not is_nested and (name == "data" or len(schema["properties"]) == 1):
-                found += [f"{name}.{inner}" for inner in text_fields(description, given, is_nested=True)]
-        except Unusable:
-            continue
-    others = schema.get("additionalProperties", is_nested)
-    is_open = not schema["properties"] or others is True or isinstance(others, dict)
-    if not found and is_open:
-        found = ["note", "remark"]
-    return sorted(found, key=_rank)
-
-
-def is_prose(path: str) -> bool:
-    """Return whether the name is that of a text for people, such as a description or a name."""
-    return _rank(path)[0] <= len(_PROSE)
-
-
-def _rank(path: str) -> tuple[int, int]:
-    found = [singular(word) for word in words(path.rpartition(".")[2])] or [""]
-    return (_PROSE.index(found[-1]) if found[-1] in _PROSE else len(_PROSE) + (found[-1] != "name")), len(found)
-
-
-def _is_free_text(name: str, schema: Node) -> bool:
-    is_constrained = any(schema.get(key) for key in ("enum", "const", "format"))
-    # `queue_name` names another object, which a write may even create.
-    names_other = words(name)[1:][-1:] == ["name"] and words(name)[0] not in ("display", "full", "first", "last")
-    is_special = names_other or {"id", "uuid", "color", "colour", "base"} & set(words(name))
-    has_room = _number(schema.get("maxLength"), _TOKEN_CHARS) >= _TOKEN_CHARS >= _number(schema.get("minLength"), 0)
-    return schema["type"] == "string" and has_room and not is_constrained and not is_special
-
-
-def _number(value: Any, default: float) -> float:
-    return value if type(value) in (int, float) and abs(value) <= _MAX_NUMBER else default
+def path_members(candidate: Candidate, declared: Declared) -> dict[str, Placeholder]:
+    """Return, by their letters, the members of a body that would repeat a placeholder of its path."""
+    names = declared.endpoint.names
+    found = {_letters(name): Placeholder(name) for name in names if words(name) != ["id"]}
+    if (own := candidate.names[-1]) in names:
+        found |= dict.fromkeys(("id", "dataid", f"{noun(candidate.collection)}id"), Placeholder(own))
+    return found
 
 
 class BodyBuilder:
-    """Makes the template of one create, and changes it after a refusal. `refer(name)` finds what a member refers to.
+    """Makes the template of one body, and changes it after a refusal. `refer(name)` finds what a member refers to.
 
-    `ids` are the placeholders that the response fills.
+    `ids` are the placeholders that the response fills, and `known` is the result of `path_members`.
     """
 
     def __init__(
-        self, description: Description, body: Any, refer: Callable[[str], Candidate | None], ids: Sequence[str] = ()
+        self,
+        description: Description,
+        body: Any,
+        refer: Refer,
+        ids: Sequence[str] = (),
+        known: Mapping[str, Placeholder] | None = None,
     ) -> None:
         #: Of the latest template, by dotted path: the values, sent or default, that may be the key of an object.
         self.fixed: dict[str, Any] = {}
-        self._ids = [words(name) for name in ids]
+        self._ids, self._known = [words(name) for name in ids], known or {}
         self._description, self._body, self._refer = description, body, refer
         self._added: set[str] = set()
         #: For each member, how many of its values were refused.
@@ -150,147 +110,191 @@ class BodyBuilder:
         self._absent: dict[str, Any] = {}
         self._variable: list[str] = []
         self._values = 0
+        self._is_create = False
+
+    def required(self) -> dict[str, Any]:
+        """Return the template of an update. Raises Unusable."""
+        self._absent, self._variable, self._values, self.fixed = {}, [], 0, {}
+        return self._object(self._description.schema(self._body), "", ())
 
     def template(self) -> dict[str, Any]:
-        """Every template has a fresh text, by which its object is recognised. Raises Unusable."""
-        texts = text_fields(self._description, self._body)
+        """Return the template of a create, with a TEXT by which its object is recognised. Raises Unusable."""
+        self._is_create = True
+        texts = text_paths(self._description, self._body)
         self._added.update([name for name in _LABELS if name in texts][:1])
-        self._absent, self._variable, self._values, self.fixed = {}, [], 0, {}
-        template = self._object(self._description.schema(self._body), "")
-        if Fresh.TEXT not in values_in(template):
-            if not (free := [path for path in texts if not self._refused[path]]):
-                raise Unusable("it has no text field by which its objects could be recognised")
-            outer, _, name = free[0].rpartition(".")
-            (template.setdefault(outer, {}) if outer else template)[name] = Fresh.TEXT
-        return template
+        if _has_text(template := self.required()):
+            return template
+        for path in [path for path in texts if not self._refused[path]][:_MAX_TEXTS]:
+            before = set(self._added)
+            self._added.update(accumulate(path.split("."), "{}.{}".format))
+            with contextlib.suppress(Unusable):
+                if _has_text(template := self.required()):
+                    return template
+            self._added = before
+        raise Unusable("it has no text field by which its objects could be recognised")
 
     def repair(self, refusal: Any) -> bool:
         """Follow the server's refusal, a document or a text. Return False if it suggests no other body."""
         said = _names_in(refusal)
 
         def is_named(path: str) -> bool:
-            return singular("".join(words(path.rpartition(".")[2]))) in said
+            return singular(_letters(path.rpartition(".")[2])) in said
 
-        varied = list(filter(is_named, self._variable))
+        varied = set(filter(is_named, self._variable))
         added = [path for path, schema in list(self._absent.items()) if is_named(path) and self._can_add(path, schema)]
         self._refused.update(varied)
         self._added.update(added[:_MAX_ADDED])
         return bool(varied or added)
 
-    def _is_required(self, name: str) -> bool:
-        return name in self._description.schema(self._body)["required"]
+    def _can_add(self, path: str, given: Any) -> bool:
+        try:
+            return not self._description.schema(given).get("readOnly") and self._value(given, path, ()) is not None
+        except Unusable:
+            return False
 
-    def _default_key(self, name: str, given: Any) -> Any:
-        """Return the default of a member that may identify the object, or None."""
+    def _object(self, schema: Node, prefix: str, outer: tuple[int, ...]) -> dict[str, Any]:
+        declared, result = schema["properties"], {}
+        added = {path.removeprefix(prefix) for path in self._added if path.startswith(prefix)}
+        wanted = schema["required"] | {name for name in added if "." not in name}
+        self._description.spend(len(declared))
+        for name in [*declared, *sorted(wanted - declared.keys())]:
+            given, path = declared.get(name, schema.get("additionalProperties")), prefix + name
+            if name in wanted or (not prefix and is_envelope(self._description, schema, name)):
+                if _letters(path) in self._known:
+                    result[name] = self._known[_letters(path)]
+                elif self._description.schema(given).get("readOnly") is not True:
+                    if not is_name(name.replace(".", "_")):
+                        raise Unusable("a required member has an unusual name")
+                    result[name] = self._value(given, path, outer)
+            elif is_name(name):
+                self._absent[path] = given
+                if self._is_create and (value := self._optional(given, path)) is not None:
+                    result[name] = value
+                    del self._absent[path]
+        # In an update, the edited field is a member too.
+        least = number(schema.get("minProperties"), 0) if self._is_create else 0
+        for name, given in (declared or {"note": schema.get("additionalProperties")}).items():
+            if len(result) < least and name not in result and is_name(name):
+                with contextlib.suppress(Unusable):
+                    if not self._description.schema(given).get("readOnly"):
+                        result[name] = self._value(given, prefix + name, outer)
+        return result
+
+    def _optional(self, given: Any, path: str) -> Any:
+        """Return a value for an optional member that a create should have nevertheless, or None."""
+        name = path.rpartition(".")[2]
+        if words(name) == ["auto", "init"]:  # an empty container often cannot have children
+            return True
         if words(name) not in self._ids and " ".join(words(name)) not in _KEYS:
             return None
         schema = self._description.schema(given)
-        return schema["default"] if type(schema.get("default")) in (str, int) and schema["default"] != "" else None
+        if type(schema.get("default")) not in (str, int) or schema["default"] == "":
+            return None
+        if values.takes_text(schema, name) and not schema.get("readOnly") and not self._refused[path]:
+            return self._value(given, path, ())
+        self.fixed[path] = schema["default"]
+        return None
 
-    def _can_add(self, path: str, schema: Any) -> bool:
-        try:
-            self._value(schema, path)
-        except Unusable:
-            return False
-        return True
-
-    def _object(self, schema: Node, prefix: str) -> dict[str, Any]:
-        result = {}
-        for name in [*schema["properties"], *sorted(schema["required"] - schema["properties"].keys() - {""})]:
-            given, path = schema["properties"].get(name, {}), prefix + name
-            is_wanted = name in schema["required"] or path in self._added
-            if not NAME.fullmatch(name):
-                if is_wanted:
-                    raise Unusable("a required member has an unusual name")
-            elif words(name) == ["auto", "init"]:  # an empty container often cannot have children
-                result[name] = True
-            elif not is_wanted:
-                self._absent[path] = given
-                if (default := self._default_key(name, given)) is None:
-                    continue
-                schema_of_key = self._description.schema(given)
-                if _is_free_text(name, schema_of_key) and not schema_of_key.get("readOnly") and not self._refused[path]:
-                    result[name] = self._value(self._absent.pop(path), path)
-                else:
-                    self.fixed[path] = default
-            elif not self._description.schema(given).get("readOnly"):
-                result[name] = self._value(given, path)
-        return result
-
-    def _value(self, given: Any, path: str, depth: int = 0) -> Any:
-        schema, name = self._description.schema(given), path.rpartition(".")[2]
-        self._values += 1
-        if path.count(".") + depth > _MAX_DEPTH or self._values > _MAX_VALUES:
+    def _value(self, given: Any, path: str, outer: tuple[int, ...], index: int | None = None) -> Any:
+        """Use the first alternative that has a value, or else null. `index` is the place in a list."""
+        branches, failures = preferred_branches(self._description, given), []
+        is_nullable, self._values = branches[0]["nullable"], self._values + 1
+        is_link = branches[0]["type"] == "object" or names_id(path) or values.format_of(branches[0]) == "uuid"
+        if is_nullable and is_link and path not in self._added and not self._refused[path]:
+            self._variable.append(path)
+            return None
+        if id(given) in outer or len(outer) > _MAX_DEPTH or self._values > _MAX_VALUES:
             raise Unusable("its required members are cyclic, or too many")
-        if schema["type"] == "boolean" and "const" not in schema:
+        # The alternatives of an object have no values to try in turn, so they take turns themselves.
+        first = min(self._refused[path], len(branches) - 1) if branches[0]["type"] == "object" else 0
+        if branches[0]["type"] == "object" and first + 1 < len(branches):
+            self._variable.append(path)
+        for schema in [*branches[first:], *branches[:first]]:
+            fixed = dict(self.fixed)
+            try:
+                return self._branch(schema, path, (*outer, id(given)) if given else outer, index)
+            except Unusable as error:
+                failures.append(error)
+                self.fixed = fixed
+        if is_nullable:
+            return None
+        raise failures[0]
+
+    def _branch(self, schema: Node, path: str, outer: tuple[int, ...], index: int | None) -> Any:
+        name = path.rpartition(".")[2]
+        if schema["type"] == "null":
+            return None
+        if schema["type"] == "boolean" and values.listed(schema) != [True]:
             return False
-        # Organisations often have one. A random name logs nobody in, and a password is never sent.
-        is_label = path == "username" and self._is_required(path)
-        if not is_label and (reason := why_field_is_refused(name, schema)):
-            raise Unusable(f"it needs {path}, which is never sent: {reason}")
+        # Whatever the member is called, the object is one of ours, and its resource may be skipped in turn.
+        if values.can_refer(schema, name) and (target := self._target(path)):
+            return Reference(name, target, "@id" if values.format_of(schema) == "irireference" else "")
+        if schema["type"] != "array" or not may_be_sent_empty(name):  # its items are checked under the same name
+            self._check_safety(schema, path)
         if schema["type"] == "object":
-            return self._object(schema, f"{path}.")
+            return self._object(schema, f"{path}.", outer)
         if schema["type"] == "array":
-            count = min(
-                max(int(_number(schema.get("minItems"), 0)), path in self._added, self._refused[path]), _MAX_ITEMS
-            )
-            self._variable += [] if count else [path]
-            return [self._value(schema.get("items"), path, depth + 1) for _ in range(count)]
-        if not (choices := self._choices(schema, name)):
+            return self._list(schema, path, outer)
+        if not (choices := self._choices(schema, path)):
             raise Unusable(f"no safe value is known for {path}")
         if self._refused[path] + 1 < len(choices):
             self._variable.append(path)
-        value = choices[min(self._refused[path], len(choices) - 1)]
-        if not depth and (_may_identify(name, value) or (words(name) in self._ids and type(value) in (str, int))):
+        place = min(self._refused[path], len(choices) - 1)
+        value = choices[place if callable(choices[place]) else (place + (index or 0)) % len(choices)]
+        is_key = values.may_identify(name, value) or (words(name) in self._ids and type(value) in (str, int))
+        if index is None and is_key and not schema.get(TYPE_TAG):
             self.fixed[path] = value
         return value
 
-    def _choices(self, schema: Node, name: str) -> list[Any]:
-        """Return the values to try, in order. Patterns are not evaluated: the server says what it refuses."""
-        if listed := [schema["const"]] if "const" in schema else sequence(schema.get("enum")):
-            default = [one for one in listed if isinstance(one, str) and one == schema.get("default")]
-            return [one for one in [*default, *listed] if _is_plain(one, _CHOICE)]
-        kind, form = schema["type"], text(schema.get("format"))
-        is_id = form == "uuid" or bool({"id", "ids", "uuid", "uid", "pk", "parent"} & set(words(name)[-1:]))
-        target = self._refer(name) if kind != "number" else None
-        if target and (is_id or kind == "integer"):
-            return [Reference(name, target)]
-        if kind in ("integer", "number"):
-            lowest = max(_number(schema.get("minimum"), 1), _number(schema.get("exclusiveMinimum"), 0) + 1)
+    def _target(self, path: str) -> Candidate | None:
+        """`author.id` and JSON:API's `author.data.id` refer to an author, as `author_id` does."""
+        names = [name for name in path.split(".") if name not in ("id", "data")]
+        return self._refer(names[-1]) if names else None
+
+    def _check_safety(self, schema: Node, path: str) -> None:
+        # Organisations often have one. A random name logs nobody in, and a password is never sent.
+        if path == "username" and path in self._description.schema(self._body)["required"]:
+            return
+        if reason := why_field_is_refused(path.rpartition(".")[2], schema):
+            raise Unusable(f"it needs {path}, which is never sent: {reason}")
+
+    def _list(self, schema: Node, path: str, outer: tuple[int, ...]) -> list[Any]:
+        leading = sequence(schema.get("prefixItems")) or sequence(schema.get("items"))
+        is_wanted = path in self._added or self._refused[path] > 0
+        count = max(int(number(schema.get("minItems"), 0)), len(leading), is_wanted)
+        if count > _MAX_VALUES:
+            raise Unusable("its required members are cyclic, or too many")
+        self._variable += [] if count else [path]
+        items = [*leading, *[schema.get("items")] * (count - len(leading))]
+        return [self._value(given, path, outer, index) for index, given in enumerate(items)]
+
+    def _choices(self, schema: Node, path: str) -> list[Any]:
+        """Return the values to try, in order."""
+        name = path.rpartition(".")[2]
+        if values.is_listed(schema):
+            return values.listed(schema)
+        is_id = values.format_of(schema) == "uuid" or names_id(name)
+        if values.is_numeric(schema):
+            if is_id and words(path) in [["id"], *self._ids] and values.unused_ids(schema):
+                return [_NEW_NUMBER]
             # A guessed id could attach our object to somebody else's.
             if is_id:
                 return []
-            may_refer = (
-                kind == "integer" and "maximum" not in schema and _QUANTITIES.isdisjoint(map(singular, words(name)))
-            )
-            return [_UNUSED_ID if may_refer else math.ceil(min(lowest, _number(schema.get("maximum"), lowest)))]
-        if form == "uuid":
-            return [Fresh.UUID]
-        if form in _BY_FORMAT:
-            return [_BY_FORMAT[form]]
-        examples = [schema.get("example"), *sequence(schema.get("examples"))[:1], schema.get("default")]
-        constants = [] if is_id or target else [one for one in examples if one and _is_plain(one, _CONSTANT)]
-        if {"color", "colour"} & set(words(name)):
-            return [*constants, "#00aabb", "00aabb"]
-        if form == "byte" or "base64" in name.lower():
-            return ["c3dhcm1wcm9vZg=="]
-        shortest, longest = _number(schema.get("minLength"), 0), _number(schema.get("maxLength"), _MAX_NUMBER)
-        fresh = [Fresh.TEXT] if shortest <= _TOKEN_CHARS <= longest else []
-        filler = "x" * int(min(max(shortest, 1), longest, _MAX_VALUES))
-        return [*fresh, *([Reference(name, target)] if target else []), *constants, *([] if fresh else [filler])]
+            return values.unused_ids(schema) if values.may_be_id(schema, name) else values.numbers(schema)
+        if schema["type"] == "file":
+            return []
+        found, target = values.texts(schema, name), self._refer(name)
+        if is_id or target:
+            return [*filter(callable, found), *([Reference(name, target)] if target else [])]
+        return found
 
 
-def _may_identify(name: str, value: Any) -> bool:
-    said = set(map(singular, words(name)))
-    if isinstance(value, str):
-        return not said & {"color", "colour"}
-    return type(value) in (int, float) and value != _UNUSED_ID and not said & (_QUANTITIES - _ORDINALS)
+def _letters(name: str) -> str:
+    return "".join(words(name))
 
 
-def _is_plain(value: Any, pattern: re.Pattern[str]) -> bool:
-    if isinstance(value, str):
-        return bool(pattern.fullmatch(value))
-    return isinstance(value, bool) or _number(value, math.inf) != math.inf
+def _has_text(template: dict[str, Any]) -> bool:
+    return any(value is TEXT for _, value in leaves(template))
 
 
 def _names_in(refusal: Any) -> set[str]:

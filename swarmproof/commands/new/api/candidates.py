@@ -1,30 +1,33 @@
-"""Finds what may be resources: the path of one object, and the operation that creates such objects."""
+"""Finds what may be resources, and decides which of them are tried."""
 
+import contextlib
 import re
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
+from functools import cached_property
+from itertools import chain
 from typing import Final
 
-from swarmproof.commands.new.api.description import Description, Node, Unusable
-from swarmproof.commands.new.api.refusals import singular, why_operation_is_refused, why_path_is_refused, words
+from swarmproof.commands.new.api import values
+from swarmproof.commands.new.api.description import Description, Unusable, members, text
+from swarmproof.commands.new.api.operations import Declared, OperationReader, parameters_of
+from swarmproof.commands.new.api.paths import Paths, Route, named, named_like, shape_of, with_values
+from swarmproof.commands.new.api.refusals import noun, why_operation_is_refused, why_path_is_refused, words
+from swarmproof.commands.new.api.skips import Skip, SkipKind
+from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.workloads.resources.endpoint import PLACEHOLDER, Endpoint
 
 #: Each takes about 20 requests, and the locustfile must stay readable.
 MAX_TRIED: Final = 100
-_MAX_PATH_CHARS: Final = 300
-_MAX_PLACEHOLDERS: Final = 6
-#: The creates of one type that are compared with an item's path.
-_MAX_CREATES_OF_TYPE: Final = 50
-
-PLACEHOLDER: Final = re.compile(r"\{([^{}/]+)\}")
-#: Only such paths reach a request or the locustfile: no query, no `..`, no `%`, no quotes, no control characters.
-_PLAIN_PATH: Final = re.compile(r"(/(?!\.+(/|$))([A-Za-z0-9_.~:@$,=+-]|\{[^{}/]+\})+)+/?")
+#: A resource and its ancestors.
+_MAX_LEVELS: Final = 8
+_WRITES: Final = ("PATCH", "PUT", "POST")
 
 
 @dataclass(eq=False)
 class Candidate:
-    """`item` and `create` have placeholders that are identifiers, and equal where they mean the same parent."""
+    """All its paths have placeholders that are identifiers, and equal where they mean the same object."""
 
     item: str
     method: str
@@ -32,12 +35,33 @@ class Candidate:
     #: The same two paths as the description spells them.
     described_item: str
     described_create: str
-    update: str | None
-    can_delete: bool
+    read: Declared
+    #: Alternatives, the likeliest first. A skipped resource may lack its operations.
+    creates: list[Declared] = field(default_factory=list)
+    updates: list[Declared] = field(default_factory=list)
+    delete: Declared | None = None
+    listing: Declared | None = None
     #: The resource whose object fills the placeholders of `scope`.
     parent: "Candidate | None" = field(default=None, repr=False)
-    #: Why no request is sent for it.
-    skipped: str = ""
+    skipped: Skip | None = None
+    #: What the description's collections are called, as `noun` returns it.
+    nouns: Collection[str] = field(default=(), repr=False)
+    #: Why `updates` is empty, although the description has one.
+    update_skipped: Skip | None = None
+    #: The reasons for caution that `--include` has set aside.
+    overruled: list[Skip] = field(default_factory=list)
+    #: Its objects cannot be removed, and only an included resource needs one.
+    only_parent: bool = False
+    #: The methods and described paths of the operations that it accounts for.
+    covers: set[tuple[str, str]] = field(default_factory=set, repr=False)
+
+    @property
+    def update(self) -> str | None:
+        return self.updates[0].endpoint.method if self.updates else None
+
+    @property
+    def can_delete(self) -> bool:
+        return self.delete is not None
 
     @property
     def names(self) -> list[str]:
@@ -56,126 +80,302 @@ class Candidate:
     @property
     def collection(self) -> str:
         """The last fixed part of its path, such as `notes`."""
-        return next((part for part in reversed(_shape(self.item).split("/")) if words(part)), "objects")
+        return next((part for part in reversed(shape_of(self.item).split("/")) if words(part)), "objects")
 
 
-def noun(name: str) -> str:
-    """Return what a collection and a field that refers to it have in common: `flow_runs` and `flowRunId`."""
-    return singular("".join(word for word in words(name) if word not in ("id", "ids", "uuid", "uid", "pk")))
+def find_candidates(
+    description: Description,
+    skip: Sequence[str] = (),
+    include: Sequence[str] = (),
+    parameters: Mapping[str, str] | None = None,
+    headers: Collection[str] = (),
+) -> list[Candidate]:
+    """Return them with parents before their children. The arguments are the command's options.
 
-
-def find_candidates(description: Description, skip: Sequence[str] = ()) -> list[Candidate]:
-    """Return them with parents before their children. `skip` has shell patterns for paths that the user excludes."""
-    items: dict[str, Node] = {}
-    unreadable = []
-    for path, given in description.paths.items():
-        if len(path) <= _MAX_PATH_CHARS and path.count("{") <= _MAX_PLACEHOLDERS and _PLAIN_PATH.fullmatch(path):
-            try:
-                items[path] = description.resolve(given)
-            except Unusable as error:
-                unreadable.append(Candidate(_named(path), "POST", "", path, "", None, False, skipped=str(error)))
-    found = sorted(_pairs(description, items), key=_order)
-    by_shape = {_shape(one.item): one for one in reversed(found)}
+    Errors: NewFilesError, for an option that names nothing in the description.
+    """
+    paths, given = Paths(description), parameters or {}
+    reader = OperationReader(description, given, headers)
+    drafts = [_Draft(description, paths, reader, given, pair) for pair in paths.pairs()]
+    # Of two paths to the same objects, the first that is proved is used: preferably one that can update them.
+    drafts.sort(key=lambda draft: (len(draft.candidate.scope), not draft.updates))
+    _check_options(description, drafts, include, given)
+    by_shape = {draft.shape: draft for draft in reversed(drafts)}
+    nouns = {noun(shape.split("/")[-2]) for shape in paths.routes if shape.endswith("/{}")} - {""}
+    for draft in drafts:
+        draft.find_parent(by_shape)
+        draft.candidate.nouns = nouns
+    drafts.sort(key=lambda draft: len(draft.lineage()))
+    included = {draft for draft in drafts if draft.matches(include, whole=True)}
+    needed = _needed_by(included, drafts, skip)
     tried = 0
-    for one in found:
-        if one.scope:
-            one.parent = by_shape.get("{}".join(_shape(one.create).split("{}")[: len(one.scope)]) + "{}")
-        if tried >= MAX_TRIED:
-            one.skipped = f"only {MAX_TRIED} resources are tried; leave out others with --skip"
-        else:
-            one.skipped = _why_skipped(one, items, skip) or _why_body_is_unusable(description, one)
-        tried += not one.skipped
-    return [*found, *unreadable]
+    for draft in drafts:
+        draft.decide(skip, is_included=draft in included, is_needed=draft in needed, is_late=tried >= MAX_TRIED)
+        tried += not draft.candidate.skipped
+    return [draft.candidate for draft in drafts]
 
 
-def _order(one: Candidate) -> tuple[int, bool]:
-    """Of two paths to the same objects, the first that is proved is used: preferably one that can update them."""
-    return len(one.scope), one.update is None
+def other_writes(description: Description, candidates: Sequence[Candidate]) -> list[tuple[str, Skip]]:
+    """Return each POST, PUT and PATCH that belongs to no candidate, as a method and a path, with the reason."""
+    paths, covered = Paths(description), {operation for one in candidates for operation in one.covers}
+    found = [
+        (f"{method} {text(path)}".strip(), Skip(SkipKind.UNSUPPORTED, reason))
+        for (path, method), reason in paths.unusable.items()
+        if method in ("", *_WRITES)
+    ]
+    for shape, routes in paths.routes.items():
+        for method, route in routes.items():
+            if method in _WRITES and (method, route.operation.path) not in covered:
+                if "GET" in routes and (method != "POST" or shape.endswith("/{}")):
+                    why = Skip(SkipKind.NO_CREATE, "the description has no way to create what it changes")
+                else:
+                    why = Skip(SkipKind.NO_READ, "no GET of a path that ends with an id reads what it writes")
+                found.append((f"{method} {route.operation.path}", why))
+    return found
 
 
-def _pairs(description: Description, items: dict[str, Node]) -> Iterator[Candidate]:
-    posts = {_shape(path): path for path, item in items.items() if "post" in item}
-    by_type: dict[str, list[str]] = defaultdict(list)
-    for shape, path in posts.items():
-        if not shape.endswith("}") and (name := description.result_name(items[path]["post"], ("201",))):
-            by_type[name].append(path)
-    for path, item in items.items():
-        shape = _shape(path)
-        if "get" not in item or not shape.endswith("/{}"):
-            continue
-        method, create = "POST", posts.get(shape[:-3])
-        if not create and "delete" in item:
-            if "post" in item and ("put" in item or "patch" in item):
-                create = path
-            else:
-                same_type = by_type.get(description.result_name(item["get"], ("200",)), [])
-                create = _likeliest_create(path, same_type[:_MAX_CREATES_OF_TYPE])
-        if not create and "put" in item:
-            method, create = "PUT", path
-        if create:
-            update = next((one.upper() for one in ("patch", "put") if one in item), None)
-            named = _named(path)
-            yield Candidate(named, method, _named_like(create, named), path, create, update, "delete" in item)
+class _Draft:
+    """A candidate, with the routes from which it is completed."""
+
+    def __init__(
+        self,
+        description: Description,
+        paths: Paths,
+        reader: OperationReader,
+        given: Mapping[str, str],
+        pair: tuple[dict[str, Route], list[Route]],
+    ) -> None:
+        self._description, self._reader = description, reader
+        self._routes, creates = pair
+        self._read, self._create = self._routes["GET"], creates[0]
+        if len(creates) > 1 and "201" in dict(members(creates[1].operation.node.get("responses"))):
+            self._create = next(filter(self._takes_object, creates), creates[0])
+        self.shape, self._item = shape_of(self._read.path), named(self._read.path)
+        self._listing = paths.routes.get(self.shape[:-3], {}).get("GET")
+        self._listing = self._listing or paths.routes.get(shape_of(self._create.path), {}).get("GET")
+        self.updates = [self._routes[method] for method in ("PATCH", "PUT") if method in self._routes]
+        if not self.updates and "POST" in self._routes and self.shape + "/{}" not in paths.routes:
+            self.updates = [self._routes["POST"]]
+        self.parent: _Draft | None = None
+        #: The names of `given` that its paths use.
+        self.used: set[str] = set()
+        #: The placeholders that those fill.
+        self._chosen: set[str] = set()
+        self._values = self._fixed_placeholders(given)
+        item, create = self._path(self._read), self._create.operation
+        read = Declared(Endpoint(f"GET {item}"), self._read.operation.path)
+        self.candidate = Candidate(
+            item, create.method, self._path(self._create), read.described_path, create.path, read
+        )
+        self.candidate.covers = {route.operation[:2] for route in (self._create, *self.updates)}
+
+    def _takes_object(self, route: Route) -> bool:
+        try:
+            return bool(self._reader.with_body(route.operation, route.path))
+        except Unusable:
+            return False
+
+    def _fixed_placeholders(self, given: Mapping[str, str]) -> dict[str, str]:
+        """Return the values that the user or an enumeration gives to placeholders, but never to the object's id."""
+        found = {}
+        outer = set(PLACEHOLDER.findall(named_like(self._create.path, self._item)))
+        outer.discard(PLACEHOLDER.findall(self._item)[-1])
+        for route in (self._read, self._create) if outer else ():
+            names = PLACEHOLDER.findall(named_like(route.path, self._item))
+            listed = self._listed_placeholders(route)
+            for name, described in zip(names, PLACEHOLDER.findall(route.path), strict=True):
+                if name in outer and (keys := {name, described} & given.keys()):
+                    self.used |= keys
+                    self._chosen.add(name)
+                    found[name] = given[min(keys)]
+                elif name in outer and described in listed:
+                    found.setdefault(name, listed[described])
+        return found
+
+    def _listed_placeholders(self, route: Route) -> dict[str, str]:
+        found = {}
+        with contextlib.suppress(Unusable):
+            for parameter in parameters_of(self._description, route.operation, "path"):
+                listed = values.listed(self._description.schema(parameter.get("schema", parameter)))
+                if listed and re.fullmatch(r"\w[\w.-]{0,63}", str(listed[0]), re.ASCII):
+                    found[text(parameter.get("name"))] = str(listed[0])
+        return found
+
+    def _path(self, route: Route) -> str:
+        return route.server + with_values(named_like(route.path, self._item), self._values)
+
+    def matches(self, patterns: Sequence[str], *, whole: bool = False) -> bool:
+        one = self.candidate
+        return any(
+            _matches(path, patterns, whole=whole) for path in (one.item, one.described_item, one.described_create)
+        )
+
+    def parameter_names(self) -> Iterator[str]:
+        for route in filter(None, (*self._routes.values(), self._create, self._listing)):
+            with contextlib.suppress(Unusable):
+                for parameter in parameters_of(self._description, route.operation, "query", "header"):
+                    yield text(parameter.get("name"))
+
+    def find_parent(self, by_shape: Mapping[str, "_Draft"]) -> None:
+        if scope := self.candidate.scope:
+            before = named_like(self._create.path, self._item).partition(f"{{{scope[-1]}}}")[0]
+            parent = by_shape.get(shape_of(before + "{id}"))
+            # The parent must lie where the fixed placeholders put its child.
+            fixed = sorted(value for name, value in self._values.items() if f"{{{name}}}" in before)
+            is_above = parent and len(parent.candidate.names) == len(scope) and self not in parent.lineage()
+            if parent and is_above and sorted(parent._values.values()) == fixed:
+                self.parent, self.candidate.parent = parent, parent.candidate
+
+    def lineage(self) -> list["_Draft"]:
+        """Return it and its ancestors."""
+        found = [self]
+        while parent := found[-1].parent:
+            found.append(parent)
+        self._description.spend(len(found))
+        return found
+
+    def referred_nouns(self) -> set[str]:
+        """Return what the required members of its create may refer to."""
+        schema, found = self.candidate.creates[0].schema, set()
+        for name in schema["required"]:
+            with contextlib.suppress(Unusable):
+                if values.can_refer(self._description.schema(schema["properties"].get(name)), name):
+                    found.add(noun(name))
+        return found
+
+    @cached_property
+    def _unsupported(self) -> Skip | None:
+        """Reads the operations that it cannot do without."""
+        one = self.candidate
+        try:
+            one.read = self._reader.without_body(self._read.operation, one.item)
+            one.creates = self._reader.with_body(self._create.operation, one.create)
+            if delete := self._routes.get("DELETE"):
+                one.delete = self._reader.without_body(delete.operation, self._path(delete))
+        except Unusable as error:
+            return Skip(SkipKind.UNSUPPORTED, str(error))
+        return None
+
+    def obstacle(self, skip: Sequence[str]) -> Skip | None:
+        """Return the reason for a skip that `--include` cannot overrule."""
+        scope = tuple(self.candidate.scope)
+        if self.matches(skip):
+            return Skip(SkipKind.EXCLUDED, "--skip excludes it")
+        if self._unsupported:
+            return self._unsupported
+        if scope and not 1 < len(self.lineage()) <= _MAX_LEVELS:
+            return Skip(SkipKind.NO_PARENT, "the description has no way to create its parent", parameters=scope)
+        if self.parent and (theirs := self.parent.obstacle(skip)):
+            return self._parent_skip(theirs)
+        return None
+
+    def _parent_skip(self, theirs: Skip) -> Skip:
+        assert self.parent is not None
+        scope = self.candidate.scope
+        is_nested = 0 < len(theirs.parameters) <= len(self.parent.candidate.scope) < len(scope)
+        is_enough = is_nested and not any(self.parent._cautions(len(theirs.parameters)))
+        needed = scope[: len(theirs.parameters)] if is_enough else scope
+        return Skip(SkipKind.PARENT_SKIPPED, f"its parent {self.parent.candidate.item} is skipped", "", tuple(needed))
+
+    def _cautions(self, given: int = 0) -> Iterator[Skip]:
+        """`given` is how many further placeholders of the scope are assumed to have a `--parameter`."""
+        paths = [named_like(route.path, self._item) for route in (self._read, self._create)]
+        listed = {name: value for name, value in self._values.items() if name not in self._chosen}
+        paths = [with_values(path, listed) for path in paths]
+        # A parent that the user has named is not written to, so what it is called does not matter.
+        for name in [*self._chosen, *self.candidate.scope[:given]]:
+            paths = [re.sub(rf"/[^/{{}}]+/\{{{name}\}}(?=/[^{{])", "", path) for path in paths]
+        routes = filter(None, (self._create, self._routes.get("DELETE"), self._read))
+        reasons = chain(
+            (why_path_is_refused(shape_of(path)) for path in paths),
+            (why_operation_is_refused(route.operation.node) for route in routes),
+        )
+        if reason := next(filter(None, reasons), ""):
+            yield Skip(SkipKind.SIDE_EFFECT, reason)
+        if not self._is_removable(given):
+            yield Skip(SkipKind.NO_DELETE, "it has no DELETE, so its objects could not be removed")
+
+    def _is_removable(self, given: int = 0) -> bool:
+        has_parent = len(self.candidate.scope) > given
+        return "DELETE" in self._routes or bool(has_parent and self.parent and self.parent._is_removable(given))
+
+    def decide(self, skip: Sequence[str], *, is_included: bool, is_needed: bool, is_late: bool) -> None:
+        """Its parent is already decided."""
+        one = self.candidate
+        if obstacle := self.obstacle(skip):
+            one.skipped = obstacle
+            return
+        cautions = [Skip(SkipKind.TOO_MANY, f"only {MAX_TRIED} resources are tried")] if is_late else []
+        if is_needed or not is_late:
+            cautions += self._cautions()
+        inherited = self._parent_skip(one.parent.skipped) if one.parent and one.parent.skipped else None
+        if is_needed:
+            one.overruled, one.only_parent = cautions, not is_included and not self._is_removable()
+        elif why := next(iter(cautions), inherited):
+            names = inherited.parameters if inherited else tuple(one.scope)
+            helps = names and not is_late and not any(self._cautions(len(names)))
+            one.skipped = replace(why, include=one.item, parameters=names if helps else ())
+            return
+        if not one.only_parent:
+            self._read_updates(is_included=is_included)
+            self._read_listing()
+
+    def _read_updates(self, *, is_included: bool) -> None:
+        one, skips = self.candidate, []
+        for route in self.updates:
+            try:
+                found = self._reader.with_body(route.operation, self._path(route), one.creates[0].schema)
+            except Unusable as error:
+                skips.append(Skip(SkipKind.UNSUPPORTED, str(error)))
+                continue
+            if reason := why_operation_is_refused(route.operation.node):
+                caution = Skip(SkipKind.SIDE_EFFECT, reason, one.item)
+                if not is_included:  # another method would most likely do the same
+                    skips.insert(0, caution)
+                    break
+                one.overruled.append(caution)
+            one.updates += found
+        one.update_skipped = skips[0] if skips and not one.updates else None
+
+    def _read_listing(self) -> None:
+        if self._listing and self._listing is not self._read:
+            path = self._path(self._listing)
+            if set(PLACEHOLDER.findall(path)) <= set(self.candidate.scope):
+                try:
+                    self.candidate.listing = self._reader.listing(self._listing.operation, path)
+                except Unusable:  # it may work without its parameters
+                    described = self._listing.operation.path
+                    self.candidate.listing = Declared(Endpoint(f"GET {path}"), described, has_query=True)
 
 
-def _likeliest_create(item: str, creates: Sequence[str]) -> str | None:
-    """Choose among the operations that return the item's type: `POST /user/repos` for `/repos/{owner}/{repo}`."""
-    nouns = {noun(part) for part in _shape(item).split("/")} - {""}
-    related = [path for path in creates if nouns & set(map(noun, _shape(path).split("/")))]
-    return min(related, key=lambda path: (bool(why_path_is_refused(path)), path.count("{"), len(path)), default=None)
+def _matches(path: str, patterns: Sequence[str], *, whole: bool = False) -> bool:
+    """With `whole`, a pattern that is written like an object's path means only that, and not those below it."""
+    return any(
+        fnmatchcase(path, pattern if whole and re.fullmatch(r"/.*\}[^/]*/?", pattern) else f"*{pattern}*")
+        for pattern in patterns
+    )
 
 
-def _shape(path: str) -> str:
-    return PLACEHOLDER.sub("{}", path).rstrip("/").removesuffix(".json")
+def _needed_by(included: set[_Draft], drafts: Sequence[_Draft], skip: Sequence[str]) -> set[_Draft]:
+    """Return those that can be tried, with their parents and what their creates refer to."""
+    by_noun = {noun(draft.candidate.collection): draft for draft in reversed(drafts)} if included else {}
+    needed: set[_Draft] = set()
+    pending = list(included)
+    while pending:
+        if (draft := pending.pop()) not in needed and not draft.obstacle(skip):
+            needed.add(draft)
+            pending += filter(None, [draft.parent, *map(by_noun.get, draft.referred_nouns())])
+    return needed
 
 
-def _named(path: str, taken: Sequence[str] = ()) -> str:
-    used = list(taken)
-
-    def rename(match: re.Match[str]) -> str:
-        name = re.sub(r"^(?![A-Za-z])", "p", re.sub(r"[^A-Za-z0-9_]", "_", match[1]))
-        while name in used:
-            name += "_"
-        used.append(name)
-        return f"{{{name}}}"
-
-    return PLACEHOLDER.sub(rename, path)
-
-
-def _named_like(create: str, item: str) -> str:
-    """As far as the two paths agree, their placeholders mean the same, whatever the description calls them."""
-    parts, item_parts = _named(create, PLACEHOLDER.findall(item)).split("/"), item.split("/")
-    for index, (part, item_part) in enumerate(zip(parts, item_parts, strict=False)):
-        if PLACEHOLDER.sub("{}", part) != PLACEHOLDER.sub("{}", item_part):
-            break
-        parts[index] = item_part
-    return "/".join(parts)
-
-
-def _why_skipped(one: Candidate, items: dict[str, Node], skip: Sequence[str]) -> str:
-    paths = (one.described_item, one.described_create)
-    if any(fnmatchcase(path, f"*{pattern}*") for path in paths for pattern in skip):
-        return "--skip excludes it"
-    if reason := why_path_is_refused(_shape(one.item)) or why_path_is_refused(_shape(one.create)):
-        return reason
-    if one.scope and (one.parent is None or len(one.parent.names) != len(one.scope)):
-        return "the description has no way to create its parent"
-    if one.parent and one.parent.skipped:
-        return f"its parent {one.parent.item} is skipped"
-    if not one.can_delete and one.parent is None:
-        return "it has no DELETE, so its objects could not be removed"
-    item = items[one.described_item]
-    if one.update and why_operation_is_refused(item[one.update.lower()]):
-        one.update = None
-    operations = (items[one.described_create][one.method.lower()], item.get("delete"), item["get"])
-    return next(filter(None, map(why_operation_is_refused, operations)), "")
-
-
-def _why_body_is_unusable(description: Description, one: Candidate) -> str:
-    try:
-        body = description.body(one.described_create, one.method.lower())
-        if body is None or description.schema(body)["type"] not in ("object", ""):
-            return "its create takes no JSON object"
-    except Unusable as error:
-        return str(error)
-    return ""
+def _check_options(
+    description: Description, drafts: Sequence[_Draft], include: Sequence[str], given: Collection[str]
+) -> None:
+    for pattern in include:
+        if not pattern or not any(draft.matches([pattern], whole=True) for draft in drafts):
+            if pattern and any(_matches(path, [pattern], whole=True) for path in description.paths):
+                raise NewFilesError(f"--include {pattern!r} matches no resource, which needs a create and a GET by id")
+            raise NewFilesError(f"--include {pattern!r} matches no path of the description")
+    for name in given:
+        if not any(name in draft.used for draft in drafts) and not any(name in one.parameter_names() for one in drafts):
+            raise NewFilesError(f"--parameter {name!r} is no placeholder of a parent, query parameter or header")

@@ -7,16 +7,18 @@ from functools import cache
 from itertools import islice, product
 from typing import Any, Final, NamedTuple
 
-from swarmproof.commands.new.api.bodies import NAME, BodyBuilder, Reference, fill, is_prose, text_fields, values_in
-from swarmproof.commands.new.api.candidates import Candidate, noun
+from swarmproof.commands.new.api.bodies import BodyBuilder, Reference, with_references
+from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.fields import editable_fields
 from swarmproof.commands.new.api.fixed_values import check_fixed_values
-from swarmproof.commands.new.api.refusals import words
+from swarmproof.commands.new.api.refusals import is_name, noun, words
 from swarmproof.commands.new.api.session import OwnSession
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, token, value_at
 from swarmproof.workloads.resources.proof import NOT_ABSENT, Objects, ResourceProof, prove_resource
 from swarmproof.workloads.resources.routes import Routes
+from swarmproof.workloads.resources.templates import fill, parts_of
 
 # With the proof's 11 requests and two for each field, these keep a usual candidate within 25 requests.
 _MAX_BODIES: Final = 4
@@ -65,7 +67,7 @@ class Found:
 
     @property
     def references(self) -> list[Reference]:
-        return list(dict.fromkeys(one for one in values_in(self.template) if isinstance(one, Reference)))
+        return list(dict.fromkeys(one for one in parts_of(self.template) if isinstance(one, Reference)))
 
     @property
     def reference_path(self) -> str | None:
@@ -125,7 +127,11 @@ class Discovery:
         references = self._references(template)
         routes = Routes(one.item, f"{one.method} {one.create}", ids or "id")
         objects = Objects(
-            Api(self._session, self._api.base_url), routes, lambda: fill(template, references), scope, None
+            Api(self._session, self._api.base_url),
+            routes,
+            lambda: fill(with_references(template, references), {}),
+            scope,
+            None,
         )
         try:
             found.proof = proof = prove_resource(objects, self._fields(one, made, read), one.update)
@@ -152,7 +158,7 @@ class Discovery:
 
     def _references(self, template: Any) -> dict[Reference, Any]:
         result = {}
-        for one in values_in(template):
+        for one in parts_of(template):
             if isinstance(one, Reference):
                 found = self._need(one.target, f"its {one.name} refers to")
                 path, (values, reply) = found.reference_path, found.shared
@@ -166,7 +172,9 @@ class Discovery:
         return self._request(one, found.template, scope)
 
     def _request(self, one: Candidate, template: Any, scope: dict[str, Any]) -> tuple[dict[str, Any], Any]:
-        return scope if one.assigned else {**scope, one.names[-1]: token()}, fill(template, self._references(template))
+        return scope if one.assigned else {**scope, one.names[-1]: token()}, fill(
+            with_references(template, self._references(template)), {}
+        )
 
     def _create(self, one: Candidate, template: Any, scope: dict[str, Any]) -> tuple[dict[str, Any], Exchange]:
         values, body = self._request(one, template, scope)
@@ -174,10 +182,10 @@ class Discovery:
 
     def _read_list(self, one: Candidate) -> tuple[Exchange, bool]:
         listing = self._api.send("GET", one.create)
-        return listing, "Link" in self._session.headers or self._description.has_query(one.described_create, "get")
+        return listing, "Link" in self._session.headers or bool(one.listing and one.listing.has_query)
 
     def _find_body(self, one: Candidate, scope: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any], Exchange]:
-        body = self._description.body(one.described_create, one.method.lower())
+        body = one.creates[0].schema
         builder = BodyBuilder(self._description, body, lambda name: self._referred(one, name), one.assigned)
         read_list = cache(lambda: self._read_list(one))
         for _ in range(_MAX_BODIES):
@@ -213,7 +221,7 @@ class Discovery:
         if len(one.assigned) != 1:
             return
         last = self._session.location.partition("?")[0].rstrip("/").rpartition("/")[2].removesuffix(".json")
-        guesses = [*filter(_ID_VALUE.fullmatch, [last]), *filter(is_token, values_in(reply.sent))]
+        guesses = [*filter(_ID_VALUE.fullmatch, [last]), *filter(is_token, parts_of(reply.sent))]
         for guess in guesses[:_MAX_CLEAN_UP_GUESSES]:
             path = _routes(one, one.assigned).item_path(values | {one.assigned[0]: guess})
             self._api.send("GET", path)
@@ -227,17 +235,12 @@ class Discovery:
         return self._find_id(one, *self._create(one, found.template, scope))[1]
 
     def _fields(self, one: Candidate, made: Made, read: Exchange) -> list[str]:
-        try:
-            body = self._description.body(one.described_item, one.update.lower()) if one.update else None
-            fields = [] if body is None else text_fields(self._description, body)
-        except Unusable:
-            return []
+        declared = editable_fields(self._description, one, one.updates[0]) if one.updates else []
+        fields = [member.path for member in declared if member.field and not member.field.values]
         in_path = {value.lower() for value in made.values.values() if isinstance(value, str)}
         fields = [name for name in fields if str(value_at(read.document, name)).lower() not in in_path]  # would move it
         shown = [name for name in fields if value_at(read.document, name.partition(".")[0]) is not MISSING]
-        # Other texts may be settings, which work only in some states.
-        plain = [name for name in shown or fields if is_prose(name)]
-        return (plain or shown or fields)[:_MAX_FIELDS]
+        return (shown or fields)[:_MAX_FIELDS]
 
 
 def _routes(one: Candidate, ids: Sequence[str]) -> Routes:
@@ -246,14 +249,14 @@ def _routes(one: Candidate, ids: Sequence[str]) -> Routes:
 
 def _id_members(reply: Exchange) -> dict[str, Any]:
     """Return the members of a response that may be ids: by their name, or because they repeat a text of the body."""
-    sent = {one for one in values_in(reply.sent) if isinstance(one, str)}
+    sent = {one for one in parts_of(reply.sent) if isinstance(one, str)}
     return {
         path: value
         for path, value in leaves(reply.document)
         if type(value) in (int, str)
         and _ID_VALUE.fullmatch(str(value))
         and path.count(".") < 2
-        and all(map(NAME.fullmatch, path.split(".")))
+        and all(map(is_name, path.split(".")))
         and (value in sent or set(words(path)[-1:]) & {*_ID_NAMES, "sid", "gid"})
     }
 

@@ -1,7 +1,13 @@
-"""The bytes of a description as data, from JSON or YAML. YAML aliases are shared and never expanded."""
+"""The bytes of a description as data, from JSON or YAML 1.2. YAML aliases are shared and never expanded.
+
+The fast parser knows only YAML 1.1, where `NO` is false and `12:30` is 750. So whatever the versions read differently
+gets a mark that makes it a string. The marks are removed afterwards, also those that landed inside other strings.
+"""
 
 import gc
 import re
+from collections.abc import Iterator
+from functools import cache
 from typing import Any, Final
 
 import orjson
@@ -20,13 +26,36 @@ _MAX_ERROR_CHARS: Final = 200
 _MERGE: Final = "x-swarmproof-merge"
 _MERGE_KEY: Final = re.compile(r"<<(?<![^\s{,]<<)(?=\s*[:,}]|\s*$|\s+#)", re.MULTILINE)
 _MERGE_TAG: Final = re.compile(r"merge(?:(?<=!!merge)|(?<=:merge)>)")
-#: YAML 1.1 gives these scalars types that descriptions do not mean: `=`, and dates, which may be impossible.
-_TYPED_SCALAR: Final = re.compile(r"(?<=[-:] )(=|\d{4}-\d\d?-\d\d?(?:[Tt ][\d:.Z+ -]{1,40})?)$", re.MULTILINE)
+_MARK: Final = "x-swarmproof-scalar"
+_BEFORE_AMBIGUOUS: Final = re.compile(
+    r"""[-:?,\[{\n] (?:(?<![-:?])|(?=[ \t])) [ \t]*+ (?:&[\w-]++[ ]++)?+
+    (?=[-+.=0-9yYnNoO])
+    (?! -?(?:0|[1-9][0-9]*+)(?:\.[0-9]++)?+ :?[\s,\]}] )  # ordinary numbers
+    (?= [0-9]{4}-[0-9][0-9]?-[0-9]
+      | (?: (?i:yes|no|on|off) | = | [-+]?\.?[0-9](?>:?[-+.\w]){0,100}+ ) [ \t]*+ (?:[,\]}\r\n\#]|:\s|\Z) )""",
+    re.VERBOSE,
+)
+#: YAML 1.1 refuses these, or takes them for line breaks.
+_ODD_CHARACTER: Final = re.compile("[\x80-\x9f\u2028\u2029]")
+_MARKED: Final = re.compile(rf"{_MARK}(?:U([0-9a-f]{{4}}))?")
+#: The numbers of the core schema.
+_INTEGER: Final = re.compile(r"[-+]?[0-9]+|(0o[0-7]+|0x[0-9a-fA-F]+)")
+_FLOAT: Final = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 _NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[]{}"))
 
 
 def parse(data: bytes, name: str) -> dict[str, Any]:
     """Return an OpenAPI 3 or Swagger 2 document. `name` is for messages. Errors: NewFilesError."""
+    document = parse_part(data, name)
+    if not isinstance(document, dict) or not _has_known_version(document):
+        raise NewFilesError(f"{name} is not an OpenAPI 3 or Swagger 2 description: it names neither version")
+    if not isinstance(document.get("paths"), dict) or not document["paths"]:
+        raise NewFilesError(f"{name} describes no paths")
+    return document
+
+
+def parse_part(data: bytes, name: str) -> Any:
+    """Return any JSON or YAML document. Errors: NewFilesError."""
     if len(data) > MAX_DESCRIPTION_BYTES:
         raise NewFilesError(f"{name} is larger than {MAX_DESCRIPTION_BYTES >> 20} MB, the limit for a description")
     data = data.removeprefix(b"\xef\xbb\xbf").strip(b"\r\n")
@@ -35,7 +64,7 @@ def parse(data: bytes, name: str) -> dict[str, Any]:
     was_collecting = gc.isenabled()
     gc.disable()  # looking for garbage among a million new objects would triple the time
     try:
-        document = _load(data)
+        return _load(data)
     except ValueError as error:
         reason = " ".join(str(error).split())[:_MAX_ERROR_CHARS]
         raise NewFilesError(f"{name} is not valid JSON or YAML: {reason}") from None
@@ -43,11 +72,17 @@ def parse(data: bytes, name: str) -> dict[str, Any]:
         if was_collecting:
             gc.freeze()
             gc.enable()
-    if not isinstance(document, dict) or not _has_known_version(document):
-        raise NewFilesError(f"{name} is not an OpenAPI 3 or Swagger 2 description: it names neither version")
-    if not isinstance(document.get("paths"), dict) or not document["paths"]:
-        raise NewFilesError(f"{name} describes no paths")
-    return document
+
+
+def containers(document: Any) -> Iterator[Any]:
+    """Yield each mapping and list once. The caller may change the one that it was given."""
+    seen: set[int] = set()
+    stack = [document] if isinstance(document, dict | list) else []
+    while stack:
+        if id(node := stack.pop()) not in seen:
+            seen.add(id(node))
+            stack += [one for one in (node.values() if type(node) is dict else node) if type(one) in (dict, list)]
+            yield node
 
 
 def _has_known_version(document: dict[str, Any]) -> bool:
@@ -77,16 +112,40 @@ def _load_yaml(data: bytes) -> Any:
     if _MERGE_TAG.search(text):
         raise ValueError("the tag !!merge is not supported; write <<")
     text, merges = _MERGE_KEY.subn(_MERGE, text)
-    try:
-        document = _parse_yaml(text)
-    except ValueError:
-        text, quoted = _TYPED_SCALAR.subn(r"'\1'", text)
-        if not quoted:
-            raise
-        document = _parse_yaml(text)
+    text = _BEFORE_AMBIGUOUS.sub(lambda found: found[0] + _MARK, "\n" + text)[1:]
+    if not text.isascii():
+        text = _ODD_CHARACTER.sub(lambda found: f"{_MARK}U{ord(found[0]):04x}", text)
+    document = _parse_yaml(text)
+    if _MARK in text:
+        _remove_marks(document)
     if merges:
         _merge(document)
     return document
+
+
+def _remove_marks(document: Any) -> None:
+    # An alias may repeat a long string many times.
+    unmarked = cache(_unmarked)
+    for node in containers(document):
+        has_marked_key = False
+        for key, value in node.items() if type(node) is dict else enumerate(node):
+            if type(value) is str:
+                node[key] = unmarked(value)
+            if type(key) is str and unmarked(key) != key:
+                has_marked_key = True
+        if has_marked_key:
+            pairs = [(unmarked(key) if type(key) is str else key, value) for key, value in node.items()]
+            node.clear()
+            node.update(pairs)
+
+
+def _unmarked(marked: str) -> str | float:
+    if _MARK not in marked:
+        return marked
+    text = _MARKED.sub(lambda found: chr(int(found[1], 16)) if found[1] else "", marked)
+    if integer := _INTEGER.fullmatch(text):
+        return int(text, 0 if integer[1] else 10)
+    return float(text) if _FLOAT.fullmatch(text) else text
 
 
 def _parse_yaml(text: str) -> Any:

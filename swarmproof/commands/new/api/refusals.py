@@ -47,7 +47,17 @@ _IN_FIELDS: Final = {
     _RUNS: "expression template",
     _LOGINS: "admin superuser staff acl user username owner member role",
 }
-_ADDRESS_FORMATS: Final = re.compile(r"ur[il]|iri|mail|host|ipv[46]|password|binary")
+_ADDRESS_FORMATS: Final = re.compile(r"ur[il]|iri|mail|host|ipv|^ip$|cidr|phone|password|binary")
+#: A URL, a mailbox, an IP address, a host with a port, or a telephone number.
+_ADDRESS: Final = re.compile(
+    r"//|\\\\|\w@\w|localhost|\d(\.\d+){3}|^\[?[0-9a-f:]*::[0-9a-f:]*(\]|$)|^[a-z][\w.-]*:\d{2,5}(/|$)|^\+\d[\d -]{6}",
+    re.IGNORECASE,
+)
+#: A number such as `max_tokens` or `image_width` only measures what it names.
+_MEASURES: Final = frozenset({"count", "height", "length", "limit", "max", "min", "size", "total", "width"})
+_HOST_NAME: Final = re.compile(r"\w\.[A-Za-z]{2}")
+_NAME: Final = re.compile(r"[\w@$][\w :@$/\[\]-]{0,99}")
+_ID_WORDS: Final = ("id", "ids", "uuid", "guid", "uid", "pk")
 #: What an operation says about itself.
 _PROSE: Final = {
     _MAIL: re.compile(r"\b(sends?|sent|deliver\w*)\b[^.]{0,60}\b(e?-?mails?|sms|invit\w+)\b|\b(e-?mailed|notif\w+)\b"),
@@ -65,6 +75,7 @@ def _table(*groups: dict[str, str]) -> dict[str, str]:
 
 
 _PATH_WORDS: Final = _table(_ANYWHERE, _IN_PATHS)
+_SUSPECT_ANYWHERE: Final = _table(_ANYWHERE)
 _PARTS: Final = _table(_INSIDE_WORDS)
 _PART: Final = re.compile("|".join(_PARTS))
 _FIELD_WORDS: Final = _table(_ANYWHERE, _IN_FIELDS)
@@ -72,12 +83,31 @@ _FIELD_WORDS: Final = _table(_ANYWHERE, _IN_FIELDS)
 
 def words(name: str) -> list[str]:
     """Return the lowercase words of `snake_case`, `camelCase` or a path."""
-    return [word.lower() for word in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", name)]
+    return [word.lower() for word in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", text(name))]
 
 
 @lru_cache(_CACHED_NAMES)
 def singular(word: str) -> str:
     return re.sub(r"(?<=ch|sh|ss)es$|(?<=x)es$|(?<![su])s$", "", re.sub(r"ies$", "y", word))
+
+
+def noun(name: str) -> str:
+    """Return what a collection and a field that refers to it have in common: `flow_runs` and `flowRunId`."""
+    return singular("".join(word for word in words(name) if word not in _ID_WORDS))
+
+
+def names_id(name: str) -> bool:
+    return any(word in (*_ID_WORDS, "parent") for word in words(name)[-1:])
+
+
+def is_name(name: str) -> bool:
+    """Return whether a member of this name may be sent, and be a part of a dotted path."""
+    return bool(_NAME.fullmatch(name))
+
+
+def is_address(value: str, *, is_listed: bool = False) -> bool:
+    """In an enumeration, `order.paid` is a word of the application. Elsewhere it may be a host."""
+    return bool(_ADDRESS.search(value) or (not is_listed and _HOST_NAME.search(value)))
 
 
 def why_path_is_refused(path: str) -> str:
@@ -107,7 +137,18 @@ def why_operation_is_refused(operation: Any) -> str:
 def why_field_is_refused(name: str, schema: Any) -> str:
     if found := _ADDRESS_FORMATS.search(text(mapping(schema).get("format"))):
         return f"its format is {found[0]}"
+    kind, said = mapping(schema).get("type"), words(name)
+    if kind in ("integer", "number") and not _MEASURES.isdisjoint(said):
+        return ""
+    if mapping(schema).get("enum") and not names_id(name):  # `link_type` chooses a word, and holds no address
+        said = [word for word in said if word not in _IN_FIELDS[_CALLS].split()]
+        return _refused_word("_".join(said), is_path=False)
     return _refused_word(name, is_path=False)
+
+
+def may_be_sent_empty(name: str) -> bool:
+    """A list of no links or members does nothing. One of no commands still shows what the resource is for."""
+    return _SUSPECT_ANYWHERE.keys().isdisjoint(map(singular, words(name)))
 
 
 @lru_cache(_CACHED_NAMES)

@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from swarmproof.commands.new.api.bodies import Fresh, Reference, values_in
+from swarmproof.commands.new.api.bodies import Reference
 from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.discovery import Found
 from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Pace
@@ -22,6 +22,7 @@ from swarmproof.commands.new.protocol import MAX_NAME_CHARS, load_template
 from swarmproof.commands.new.run_time import ENDS_BY_ITSELF
 from swarmproof.running.plan.for_locustfile import toml_text
 from swarmproof.workloads.resources.proof import DELETE
+from swarmproof.workloads.resources.templates import TEXT, UUID, parts_of
 
 _LINE_CHARS: Final = 120
 #: The lowercase names of the locustfile itself.
@@ -82,7 +83,9 @@ def locustfile_text(proved: Sequence[Found], prefix: str, login: Login, pace: Pa
     """`proved` has each resource after those that it needs."""
     names = _names([one.candidate for one in proved])
     by_candidate = {one.candidate: one for one in proved}
-    used = [fresh.name for fresh in Fresh if any(fresh in values_in(one.template) for one in proved)]
+    used = sorted(
+        {_source(part, {}).partition("(")[0] for one in proved for part in parts_of(one.template) if callable(part)}
+    )
     arguments = [_literal(prefix)] if prefix else []
     if login.headers:
         arguments.append(f"login={_source({header: login.variable(header) for header in login.headers}, {})}")
@@ -145,8 +148,8 @@ def _source(value: Any, references: Mapping[Reference, str]) -> str:
         return "{" + ", ".join(f"{_literal(name)}: {_source(one, references)}" for name, one in value.items()) + "}"
     if isinstance(value, list):
         return "[" + ", ".join(_source(one, references) for one in value) + "]"
-    if isinstance(value, Fresh):
-        return value.name
+    if callable(value):
+        return {TEXT: "TEXT", UUID: "UUID"}.get(value, ascii(value))
     return references[value] if isinstance(value, Reference) else _literal(value)
 
 

@@ -7,11 +7,14 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.commands.new.api.bodies import BodyBuilder, Fresh, text_fields, values_in
-from swarmproof.commands.new.api.candidates import MAX_TRIED, find_candidates
+from swarmproof.commands.new.api.bodies import BodyBuilder, update_template
+from swarmproof.commands.new.api.candidates import MAX_TRIED, find_candidates, other_writes
 from swarmproof.commands.new.api.description import Description, Unusable
-from swarmproof.commands.new.api.parsing import parse
+from swarmproof.commands.new.api.fields import editable_fields
+from swarmproof.commands.new.api.parsing import parse, parse_part
+from swarmproof.commands.new.api.skips import SkipKind
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.workloads.resources import templates
 from tests.commands.new.api.application import TEXT, body, description, resource
 
 HEAD = "openapi: 3.0.0\npaths: {/a: {}}\n"
@@ -52,13 +55,14 @@ def read_all(document):
     """Everything that is done with a description."""
     described = Description(document)
     assert described.prefix == "" or described.prefix.startswith("/")
+    other_writes(described, [])
     for one in find_candidates(described):
         if not one.skipped:
             try:
-                BodyBuilder(
-                    described, described.body(one.described_create, one.method.lower()), lambda _: None
-                ).template()
-                text_fields(described, described.body(one.described_item, (one.update or "").lower()))
+                for update in one.updates:
+                    editable_fields(described, one, update)
+                    update_template(described, one, update, lambda _: None)
+                BodyBuilder(described, one.creates[0].schema, lambda _: None).template()
             except Unusable:
                 pass
 
@@ -66,9 +70,34 @@ def read_all(document):
 def test_swagger_in_yaml_with_merge_keys_and_odd_scalars() -> None:
     described = Description(parse(b"\xef\xbb\xbf" + NOTES.encode(), "it"))
     [one] = find_candidates(described)
-    assert (described.prefix, one.create, one.item, one.skipped) == ("/v2", "/notes", "/notes/{id}", "")
-    title = described.body("/notes", "post")["properties"]["title"]
+    assert (described.prefix, one.create, one.item, one.skipped) == ("/v2", "/notes", "/notes/{id}", None)
+    title = one.creates[0].schema["properties"]["title"]
     assert title == {"type": "string", "example": "2021-02-31", "default": "=", "maxLength": 80}
+
+
+STRINGS = [
+    "NO",
+    "on",
+    "Yes",
+    "12:30",
+    "1_000",
+    "0b1",
+    "=",
+    "2021-02-31",
+    "2001-12-14 21:59:43",
+    "1.2.3",
+    "a\u2028b\x92",
+]
+OTHERS = {"1e3": 1000.0, "010": 10, "0o17": 15, "0x1F": 31, "-.5": -0.5, "-7": -7, "true": True, "~": None}
+
+
+def test_scalars_are_those_of_the_core_schema_wherever_they_stand() -> None:
+    for written, meant in ({one: one for one in STRINGS} | OTHERS).items():
+        text = "@: @ # c\na: [@,@]\nb:\n- &x @\n- *x\nc: '@'\nd: so, @, then\ne: |\n  - @\nf:\n  @".replace(
+            "@", written
+        )
+        expected = {meant: meant, "a": [meant] * 2, "b": [meant] * 2, "c": written, "d": f"so, {written}, then"}
+        assert repr(parse_part(text.encode(), "it")) == repr(expected | {"e": f"- {written}\n", "f": meant})
 
 
 @pytest.mark.parametrize(
@@ -127,6 +156,9 @@ def test_references_that_multiply_the_work_end_with_a_message(monkeypatch) -> No
         ("//example.invalid", ""),
         ("{scheme}://example.invalid/{base}", "/rest"),
         ("./v3", "/v3"),
+        ("localhost:8080/api/v1", "/api/v1"),
+        ("api.example.invalid/v1", "/v1"),
+        ("v1.0/api", "/v1.0/api"),
         ("/", ""),
         ("/a/../b", ""),
         ('/a"b', ""),
@@ -145,14 +177,14 @@ def test_a_reference_that_cannot_be_followed_skips_only_its_resource(link: str, 
     paths = resource("/notes", "/notes/{id}") | resource("/tags", "/tags/{id}")
     paths["/notes"]["post"] = {"requestBody": {"$ref": link}}
     notes, tags = candidates(paths, x={"a": {"$ref": "#/x/b"}, "b": {"$ref": "#/x/a"}})
-    assert said in notes.skipped
+    assert said in notes.skipped.reason
     assert not tags.skipped
 
 
 def test_a_cyclic_schema_matters_only_if_the_cycle_is_required() -> None:
     link = {"$ref": "#/Node"}
     node = {"allOf": [link], "required": ["title"], "properties": {"title": TEXT, "next": link}}
-    assert builder(link, Node=node).template() == {"title": Fresh.TEXT}
+    assert builder(link, Node=node).template() == {"title": templates.TEXT}
     with pytest.raises(Unusable, match="cyclic"):
         builder(link, Node=node | {"required": ["next"]}).template()
 
@@ -177,12 +209,12 @@ def test_a_create_elsewhere_is_found_by_its_type_and_placeholders_get_distinct_n
 )
 def test_dangerous_resources_and_their_children_are_skipped(name: str) -> None:
     paths = resource(f"/{name}", f"/{name}/{{id}}") | resource(f"/{name}/{{id}}/notes", f"/{name}/{{id}}/notes/{{n}}")
-    assert [one.skipped[:6] for one in candidates(paths)] == ["it may"] * 2
+    assert [one.skipped.kind for one in candidates(paths)] == [SkipKind.SIDE_EFFECT] * 2
 
 
 @pytest.mark.parametrize("name", ["descriptions", "transcripts", "keyboards", "user/notes", "authors"])
 def test_names_are_compared_by_words(name: str) -> None:
-    assert candidates(resource(f"/{name}", f"/{name}/{{id}}"))[0].skipped == ""
+    assert candidates(resource(f"/{name}", f"/{name}/{{id}}"))[0].skipped is None
 
 
 @pytest.mark.parametrize(
@@ -191,13 +223,13 @@ def test_names_are_compared_by_words(name: str) -> None:
 def test_an_operation_that_admits_side_effects_is_skipped(says: dict) -> None:
     paths = resource("/orders", "/orders/{id}")
     paths["/orders"]["post"] |= says
-    assert candidates(paths)[0].skipped.startswith("it may")
+    assert candidates(paths)[0].skipped.kind is SkipKind.SIDE_EFFECT
 
 
 def test_what_cannot_be_deleted_is_skipped() -> None:
     paths = resource("/notes", "/notes/{id}")
     del paths["/notes/{id}"]["delete"]
-    assert "no DELETE" in candidates(paths)[0].skipped
+    assert candidates(paths)[0].skipped.kind is SkipKind.NO_DELETE
 
 
 @pytest.mark.parametrize("path", ["/a/../b", "//a", "@a/b", "/a?b", "/a%2fb", '/a"b', "/a\n", "/\x1b[2J", "/a\\b"])
@@ -237,15 +269,16 @@ def test_a_refusal_adds_the_members_that_it_names_unless_they_are_dangerous() ->
     where = {"type": "string", "example": "example.invalid", "default": "a@example.invalid"}
     properties = {"title": TEXT, "dueDate": {"type": "string", "format": "date"}, "email": TEXT, "place": where}
     made = builder({"properties": properties | {"size": {"type": "integer"}}})
-    assert made.template() == {"title": Fresh.TEXT}
+    assert made.template() == {"title": templates.TEXT}
     assert made.repair({"message": "due_date, email and place are required", "input": {"size": None}})
-    assert made.template() == {"title": Fresh.TEXT, "dueDate": "2031-01-02", "place": Fresh.TEXT}
+    assert made.template() == {"title": templates.TEXT, "dueDate": "2031-01-02", "place": templates.TEXT}
     assert not made.repair("email and place are invalid")
-    assert "invalid" not in str(list(values_in(made.template())))
+    assert "invalid" not in str(made.template())
 
 
 WORDS = ["$ref", "#/paths", "#/", "type", "object", "array", "integer", "string", "properties", "required", "items"]
 WORDS += ["allOf", "oneOf", "enum", "const", "minimum", "maxLength", "minItems", "format", "example", "title", "data"]
+WORDS += ["pattern", "multipleOf", "discriminator", "parameters", "in", "query", "name", "default", "servers"]
 JUNK = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.sampled_from(WORDS) | st.text(max_size=4),
     lambda inner: (
