@@ -125,7 +125,7 @@ _OF_OUTAGES: Final = (
 SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.UNFINISHED_RUN: _UNANSWERED | {DAMAGED_RECORDS},
     rules.LOST_WORKER: frozenset({rules.GENERATOR_TROUBLE}),
-    services.FAILED_RELAY: _OF_OUTAGES | {load.SCRIPT_EXCEPTION, "faults"},
+    services.FAILED_RELAY: _OF_OUTAGES | {load.FAILED_ASSERT, load.SCRIPT_EXCEPTION, "faults"},
     "targets": frozenset({"faults"}),
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),

@@ -102,6 +102,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
         | _published(target)
         | (TargetInfo(split_folders=split) if (split := target.split_folders()) else TargetInfo())
         | _entrances(target)
+        | (TargetInfo(is_relayed=True) if target.is_relayed() else TargetInfo())
         | _shared(target)
         | (TargetInfo() if (why := uneven.get(target.name)) is None else TargetInfo(uneven_load=why))
         for target in targets

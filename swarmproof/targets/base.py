@@ -277,6 +277,10 @@ class Target(ABC):
         """For a target elsewhere: every numeric address that leads straight to it. None if they are not known."""
         return None
 
+    def is_relayed(self) -> bool:
+        """See `TargetInfo.is_relayed`."""
+        return False
+
     def shared_entrances(self) -> Mapping[str, str]:
         """See `TargetInfo.shared_entrances`."""
         return {}

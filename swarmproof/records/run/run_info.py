@@ -114,6 +114,8 @@ class TargetInfo(JsonRecord):
     #: The entrances that also lead to other pods, each with a clause about the Service that balances connections
     #: between them, or with "" if the rules of an Ingress decide.
     shared_entrances: Mapping[str, str] = EMPTY
+    #: Whether the load reached it through a relay, whose delay is part of the response times.
+    is_relayed: bool = False
     #: For a compose service: the addresses that its file publishes, which the run redirects to it.
     published: Sequence[str] = ()
     #: For a compose project: a clause for each folder that its services share, but that the run has separated.

@@ -40,6 +40,8 @@ def clients_text(contents: Contents, replies: Value) -> str:
         parts.append("none was wrong" if replies is Value.YES else "no wrong reply was seen")
     if contents.response_times is None:
         contents.response_times = _response_times(contents) + _lasting_slowdown(contents)
+        if contents.response_times and any(target.is_relayed for target in contents.info.targets):
+            contents.response_times += " (including the relay's tunnel)"
     return "; ".join(filter(None, [", ".join(parts), contents.response_times]))
 
 

@@ -109,6 +109,9 @@ class Stack(Target):
         fields = {"context": self.cluster.context, "namespace": self.namespace.name}
         return fields | ({"url": self.address} if self.address else {})
 
+    def is_relayed(self) -> bool:
+        return self._relay.is_used
+
     def routed_addresses(self) -> list[str]:
         return [f"tcp://{way.address}" for way in self.entrances.ways.values()]
 

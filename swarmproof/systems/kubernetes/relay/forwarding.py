@@ -115,6 +115,7 @@ class Relay:
             self._session.carry(client, *address)
         else:
             self._health.note_refusal()
+            client.close()
 
     def _destination(self, service: Object, port: int) -> tuple[str, int] | None:
         """A headless Service leaves the choice of a pod to its clients."""

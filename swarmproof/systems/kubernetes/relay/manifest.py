@@ -16,7 +16,7 @@ PERMISSIONS: Final = (
 )
 #: Tried in this order while a quota or LimitRange refuses the pod. The last takes the namespace's defaults.
 SIZES: Final[Sequence[Object]] = (
-    {"requests": {"cpu": "50m", "memory": "64Mi"}, "limits": {"cpu": "1", "memory": "512Mi"}},
+    {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "1", "memory": "512Mi"}},
     {key: {"cpu": "100m", "memory": "64Mi"} for key in ("requests", "limits")},
     {},
 )

@@ -87,6 +87,17 @@ def test_half_closes_and_resets_arrive_and_a_refusal_is_no_empty_reply(relay) ->
     assert (relay.probe(), len(relay.limits()), relay.failures()) == (Answer.REFUSES, 2, [])
 
 
+def test_an_early_reply_arrives_before_the_reset_of_an_upload(relay) -> None:
+    client, server = relay.pair()
+    client.sendall(b"head")
+    server.recv(1)
+    server.sendall(b"too large")
+    server.close()
+    with pytest.raises(ConnectionError):
+        client.sendall(bytes(32 << 20))
+    assert client.recv(99) == b"too large"
+
+
 def test_a_broken_tunnel_resets_its_clients_is_recorded_and_ends_the_pod(relay) -> None:
     client, server = relay.pair()
     server.sendall(b"half")
