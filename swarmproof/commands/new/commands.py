@@ -166,6 +166,16 @@ def api(
         list[str] | None,
         typer.Option("--skip", metavar="PATTERN", help="Leave out the paths that contain this; * matches anything."),
     ] = None,
+    include: Annotated[
+        list[str] | None,
+        typer.Option("--include", metavar="PATTERN", help="Try a skipped resource, and create the parents it needs."),
+    ] = None,
+    parameter: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--parameter", metavar="NAME=VALUE", help="The id of an existing parent, or a required parameter."
+        ),
+    ] = None,
     directory: Annotated[
         Path, typer.Option("--directory", "-d", metavar="DIR", help="Where to write; no file is overwritten.")
     ] = Path(),
@@ -177,10 +187,10 @@ def api(
 
     Example: `swarmproof new api http://127.0.0.1:8000/openapi.json`
     """
-    from swarmproof.commands.new.api.command import write_api
+    from swarmproof.commands.new.api.command import Options, write_api
 
-    headers, skipped = header or [], skip or []
-    write_api(description, host=host, command=command, headers=headers, skip=skipped, folder=directory, is_allowed=yes)
+    lists = header or (), skip or (), include or (), parameter or ()
+    write_api(Options(description, directory, host, command, *lists, is_allowed=yes))
 
 
 def _write_draft(texts: dict[Path, str], output: Path, summary: str, warnings: Sequence[str]) -> None:

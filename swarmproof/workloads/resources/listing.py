@@ -91,10 +91,10 @@ def new_ids(send: Send, routes: Routes, values: Mapping[str, Any], create: Excha
 
 
 def listed_ids(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> dict[str, Any] | None:
-    return routes.identify(created, None, {}, _find_row(send, routes, values, created))
+    return routes.identify(created, None, {}, find_row(send, routes, values, created))
 
 
-def _find_row(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> Any:
+def find_row(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> Any:
     """Return the row with the unique texts of a create's body, or None."""
     texts = [(name_of(path), text) for path, text in leaves(created) if is_token(text) and text not in values.values()]
     try:

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import urlsplit, urlunsplit
 
-from swarmproof.commands.new.api.description import is_prefix
+from swarmproof.commands.new.api.description import Description, is_prefix
+from swarmproof.commands.new.api.neighbours import beside_file, beside_url
 from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES, parse
 from swarmproof.commands.new.api.script import target_text
 from swarmproof.commands.new.api.session import Login, download, origin_of
@@ -100,24 +101,27 @@ class Application:
         folder = self._url.path.rstrip("/").rpartition("/")[0] if self._url else ""
         return folder if is_prefix(folder) else ""
 
-    def read_file(self) -> dict[str, Any] | None:
+    def read_file(self) -> Description | None:
         """Return the description if it is a file."""
         if self._file is None:
             return None
         try:
             with self._file.open("rb") as file:
-                return parse(file.read(MAX_DESCRIPTION_BYTES + 1), str(self._file))
+                document = parse(file.read(MAX_DESCRIPTION_BYTES + 1), str(self._file))
+            return Description(document, beside_file(self._file))
         except OSError as error:
             reason = f"cannot read {self._file}: {error.strerror}"
             raise NewFilesError(f"{reason}; give a file, or a URL that starts with http:// or https://") from None
 
-    def download(self, login: Login) -> dict[str, Any]:
+    def download(self, login: Login) -> Description:
         """Return the description at the URL. The login is sent only to the application's own host."""
         assert self._url is not None
         is_own = self._url.origin in ("", self._given)
         origin = self.origin if is_own else self._url.origin
         name = origin + self._url.path  # a query may hold a token
-        return parse(download(origin + self._url.rest, name, login.headers if is_own else {}), name)
+        headers = login.headers if is_own else {}
+        document = parse(download(origin + self._url.rest, name, headers), name)
+        return Description(document, beside_url(name, lambda url: download(url, url, headers)))
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:

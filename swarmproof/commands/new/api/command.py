@@ -1,87 +1,202 @@
-"""Runs the stages of `swarmproof new api`, and says what each one found."""
+"""Runs the stages of `swarmproof new api`."""
 
+import itertools
+import re
 import shlex
 import statistics
 import sys
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 import typer
 
+from swarmproof.commands.new.api import output
 from swarmproof.commands.new.api.application import Application
-from swarmproof.commands.new.api.candidates import Candidate, find_candidates
+from swarmproof.commands.new.api.candidates import Candidate, find_candidates, other_writes
 from swarmproof.commands.new.api.description import Description
-from swarmproof.commands.new.api.discovery import Discovery, Found
+from swarmproof.commands.new.api.discovery import Discovery
 from swarmproof.commands.new.api.overlap import overlap_failure
-from swarmproof.commands.new.api.pacing import WRITERS, Measured, Pace, pace_for
-from swarmproof.commands.new.api.script import locustfile_text, plan_text
+from swarmproof.commands.new.api.pacing import Measured, pace_for
+from swarmproof.commands.new.api.recipe import Refused
+from swarmproof.commands.new.api.script import Locustfile, plan_text
 from swarmproof.commands.new.api.session import Login, OwnSession, needs_login
+from swarmproof.commands.new.api.skips import Skip
 from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, write_new
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.judge.verdict import plural
+from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.workloads.resources.api import Api, Exchange
-from swarmproof.workloads.resources.proof import UPDATE
+from swarmproof.workloads.resources.api import Exchange
 
 _PLAN: Final = "plan.toml"
 #: The collections that are read to find the prefix, and whether the login works.
 _MAX_PROBES: Final = 3
-#: Large descriptions have thousands.
+#: If no locustfile lists them. Large descriptions have thousands.
 _MAX_SKIPPED_SHOWN: Final = 100
 #: A shorter value of a header may be in the files by chance.
 _MIN_UNMISTAKABLE_CHARS: Final = 8
+_PARAMETER: Final = re.compile(r"([^=\s]+)=([!-~](?:[ -~]*[!-~])?)")
 
-Say = Callable[[str], None]
+
+@dataclass(frozen=True)
+class Options:
+    """The arguments of the command."""
+
+    source: str
+    folder: Path
+    host: str | None = None
+    command: str | None = None
+    headers: Sequence[str] = ()
+    skip: Sequence[str] = ()
+    include: Sequence[str] = ()
+    parameters: Sequence[str] = ()
+    is_allowed: bool = False
 
 
-def write_api(
-    source: str,
-    *,
-    host: str | None,
-    command: str | None,
-    headers: Sequence[str],
-    skip: Sequence[str],
-    folder: Path,
-    is_allowed: bool,
-) -> None:
-    """Errors: NewFilesError, PlanError; no file was written then."""
-    login = Login(headers)
-
-    def say(line: str) -> None:
-        typer.echo(login.shown(line))
-
+def write_api(options: Options) -> None:
+    """Errors: NewFilesError, PlanError. Files are written then only if they have unproved resources to correct."""
+    login = Login(options.headers)
     try:
-        _check_folder(folder)
-        application = Application(source, host, command, folder)
-        _check_for_secrets(
-            command or "", login, "--command would put a value of --header into the plan; use {env.NAME}"
-        )
-        document = application.read_file()
-        with application.running():
-            description = Description(document or application.download(login))
-            proved, prefix, measured = _discover(description, application, login, skip, say, is_allowed=is_allowed)
-        pace = pace_for(measured, has_fault=bool(command))
-        texts = {
-            USUAL_LOCUSTFILE: locustfile_text(proved, prefix, login, pace),
-            _PLAN: plan_text(application.origin, application.target, pace),
-        }
-        copied = str([(prefix, one.candidate.item, one.candidate.create, one.template, one.ids) for one in proved])
-        _check_for_secrets(copied, login, "a path or a body contains a value of --header, which is never written")
-        _check_folder(folder)
-        folder.mkdir(parents=True, exist_ok=True)
-        for name, text in texts.items():
-            write_new(folder / name, text)
+        _Command(options, login).run()
     except (NewFilesError, TargetError) as error:
         raise NewFilesError("\n".join(map(login.shown, str(error).split("\n")))) from None
-    _show_pace(measured, pace, say)
-    say(f"{folder / USUAL_LOCUSTFILE}: mixed load, checks and races for {plural(len(proved), 'resource')}")
-    what = "starts the application, kills it under load," if command else "runs that load"
-    say(f"{folder / _PLAN}: {what} and checks the result")
-    for header in login.headers:
-        typer.echo(f"set {login.variable(header)} to the value of the {header} header")
-    say(f"now: swarmproof run {shlex.quote(str(folder / _PLAN))}")
+
+
+class _Command:
+    def __init__(self, options: Options, login: Login) -> None:
+        _check_folder(options.folder)
+        self._options, self._login, self._parameters = options, login, _parameters(options.parameters)
+        self._application = Application(options.source, options.host, options.command, options.folder)
+        _check_for_secrets(
+            options.command or "", login, "--command would put a value of --header into the plan; use {env.NAME}"
+        )
+        #: The skipped resources, and the writes that belong to no resource.
+        self._skips: list[tuple[str, Skip]] = []
+        self._others: list[tuple[str, Skip]] = []
+
+    def run(self) -> None:
+        application = self._application
+        description = application.read_file()
+        with application.running():
+            description = description or application.download(self._login)
+            candidates = self._find_candidates(description)
+            tried = [candidate for candidate in candidates if not candidate.skipped]
+            session = OwnSession(application.origin, self._login)
+            _find_prefix(description, application, tried, session, has_login=bool(self._login.headers))
+            self._get_consent(tried, session)
+            discovery = Discovery(description, candidates, session)
+            measured = self._discover(discovery, tried, session)
+        self._write(discovery, session, measured)
+
+    def _say(self, *lines: str) -> None:
+        for line in lines:
+            typer.echo(self._login.shown(line))
+
+    def _find_candidates(self, description: Description) -> list[Candidate]:
+        options = self._options
+        candidates = find_candidates(description, options.skip, options.include, self._parameters, self._login.headers)
+        self._skips, self._others = output.skips_of(candidates), other_writes(description, candidates)
+        if not all(candidate.skipped for candidate in candidates):
+            self._say(*output.skipped_lines(self._skips, self._others, output.FEW))
+            return candidates
+        if not candidates:
+            self._say(*output.skipped_lines(self._others, [], output.FEW))
+            raise NewFilesError(
+                "the description has no resource: a path such as /notes/{id} with GET, "
+                "and a POST or PUT that creates one"
+            )
+        self._say(*output.skipped_lines(self._skips, self._others, _MAX_SKIPPED_SHOWN))
+        self._show_include(options.folder)
+        step = "add one as shown" if output.remedies(self._skips[0][1]) else "declare yours with `Resource`"
+        raise NewFilesError(f"every resource was skipped, for the reasons above; {step}")
+
+    def _get_consent(self, tried: Sequence[Candidate], session: OwnSession) -> None:
+        is_asking = not self._options.is_allowed
+        self._say(*output.endpoint_lines(tried, session.origin + session.prefix, is_asking=is_asking))
+        if is_asking:
+            _ask(session.origin)
+        session.may_write = True
+
+    def _discover(self, discovery: Discovery, tried: Sequence[Candidate], session: OwnSession) -> Measured:
+        with session.interrupts_between_objects():
+            try:
+                for candidate in tried:
+                    if other := discovery.same_objects(candidate):
+                        self._say(f"skipped   {candidate.item}: its objects are those of {other.item}")
+                    elif not (found := discovery.examine(candidate)).failure:
+                        self._say(*output.proved_lines(found, is_brief=len(tried) > output.FEW))
+                failure = overlap_failure(discovery, session)
+            finally:
+                self._say(*_clean_up(session))
+        proved = discovery.proved
+        refusals = [found.failure for found in discovery.results.values() if isinstance(found.failure, Refused)]
+        if not proved and refusals and all(refusal.status in (401, 403) for refusal in refusals):
+            first = refusals[0].exchange
+            raise needs_login(f"{first.request} returned {first.reply}", has_login=bool(self._login.headers))
+        request_s, requests = statistics.fmean(session.times_s or [0]), sum(found.proof.requests for found in proved)
+        return Measured(len(proved), request_s, requests, self._application.start_s, failure)
+
+    def _write(self, discovery: Discovery, session: OwnSession, measured: Measured) -> None:
+        folder, login, target = self._options.folder, self._login, self._application.target
+        results, pace = list(discovery.results.values()), pace_for(measured, has_fault=bool(target))
+        script, file = Locustfile(results, [*self._skips, *self._others], login), folder / USUAL_LOCUSTFILE
+        text, lines = script.render(session.prefix, pace)
+        _check_for_secrets(
+            script.copied, login, "a path or a body contains a value of --header, which is never written"
+        )
+        _check_folder(folder)
+        folder.mkdir(parents=True, exist_ok=True)
+        write_new(file, text)
+        write_new(folder / _PLAN, plan_text(session.origin, target, pace))
+
+        self._say(*output.unproved_lines(results, file, lines))
+        tried = sum(not candidate.only_parent for candidate in discovery.results)
+        self._say(f"proved {measured.resources} of {plural(tried, 'resource')} with {session.requests} requests")
+        folders = (folder / f"api{number}" for number in itertools.count(2))
+        self._show_include(next(free for free in folders if not free.exists()))
+        if measured.resources:
+            self._say(*output.pace_lines(measured, pace))
+            has_gaps = self._skips or self._others or any(found.recipe.unchecked for found in results)
+            gaps = ", and the reasons for all that is left out" if has_gaps else ""
+            self._say(f"{file}: mixed load, checks and races for {plural(measured.resources, 'resource')}{gaps}")
+            what = "starts the application, kills it under load," if target else "runs that load"
+            self._say(f"{folder / _PLAN}: {what} and checks the result")
+        for header in login.headers:
+            typer.echo(f"set {login.variable(header)} to the value of the {header} header")
+        run = f"swarmproof run {shlex.quote(str(folder / _PLAN))}"
+        if not measured.resources:
+            raise NewFilesError(f"no resource could be proved; correct and uncomment one in {file}, then: {run}")
+        self._say(f"now: {run}")
+
+    def _show_include(self, folder: Path) -> None:
+        """Print this command with the option that adds a skipped resource. It writes into that folder."""
+        options, login = self._options, self._login
+        given: dict[str, Sequence[str | None]] = {
+            "--host": [options.host],
+            "--command": [options.command],
+            "--skip": options.skip,
+        }
+        given |= {"--include": options.include, "--parameter": options.parameters}
+        given["--directory"] = [] if folder == Path() else [str(folder)]
+        words = [word for flag, values in given.items() for value in values if value for word in (flag, value)]
+        command = shlex.join(map(login.shown, [options.source, *words, *["--yes"] * options.is_allowed]))
+        headers = "".join(f' --header "{name}: ${login.variable(name)}"' for name in login.headers)
+        for line in output.include_lines(self._skips, f"swarmproof new api {command}{headers}"):
+            typer.echo(printable(line))  # redaction would take the name of a variable for the login
+
+
+def _parameters(given: Sequence[str]) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for text in given:
+        if not (match := _PARAMETER.fullmatch(text)):
+            raise NewFilesError("--parameter takes a name and a value in ASCII, such as tenant=default")
+        if match[1] in found:
+            raise NewFilesError(f"--parameter sets {match[1]} twice; give it once")
+        found[match[1]] = match[2]
+    return found
 
 
 def _check_folder(folder: Path) -> None:
@@ -97,51 +212,6 @@ def _check_for_secrets(text: str, login: Login, message: str) -> None:
         raise NewFilesError(message)
 
 
-def _discover(
-    description: Description, application: Application, login: Login, skip: Sequence[str], say: Say, *, is_allowed: bool
-) -> tuple[list[Found], str, Measured]:
-    """Return the proved resources, the prefix of their paths, and how the application coped."""
-    candidates = find_candidates(description, skip)
-    if not candidates:
-        raise NewFilesError(
-            "the description has no resource: a path such as /notes/{id} with GET, and a POST or PUT that creates one"
-        )
-    _show_skipped([one for one in candidates if one.skipped], say)
-    if not (tried := [one for one in candidates if not one.skipped]):
-        raise NewFilesError("every resource was skipped, for the reasons above; declare yours with `Resource`")
-    session = OwnSession(application.origin, login)
-    prefix = _find_prefix(description, application, tried, session, has_login=bool(login.headers))
-    say(f"These endpoints of {application.origin}{prefix} will be used to create, change and delete test objects:")
-    for one in tried:
-        methods = ", ".join(filter(None, ("GET", one.update, "DELETE" if one.can_delete else None)))
-        say(f"  {one.method} {one.create}; {methods} {one.item}")
-    if not is_allowed:
-        _ask(application.origin)
-    session.may_write = True
-    discovery = Discovery(description, candidates, session, prefix)
-    with session.interrupts_between_objects():
-        try:
-            for one in tried:
-                discovery.examine(one)
-                _show_result(one, discovery, say)
-            failure = overlap_failure(discovery, session, prefix)
-        finally:
-            _clean_up(session, say)
-    say(f"proved {len(discovery.proved)} of {plural(len(tried), 'resource')} with {session.requests} requests")
-    if not discovery.proved:
-        answered = [error for error in discovery.unproved.values() if error.status]
-        if answered and all(error.status in (401, 403) for error in answered):
-            raise needs_login(str(answered[0]), has_login=bool(login.headers))
-        raise NewFilesError("no resource could be proved, for the reasons above; declare yours with `Resource`")
-    proved = list(discovery.proved.values())
-    requests = sum(one.proof.requests for one in proved)
-    return (
-        proved,
-        prefix,
-        Measured(len(proved), statistics.fmean(session.times_s), requests, application.start_s, failure),
-    )
-
-
 def _find_prefix(
     description: Description,
     application: Application,
@@ -149,21 +219,22 @@ def _find_prefix(
     session: OwnSession,
     *,
     has_login: bool,
-) -> str:
-    """Read some collections under each likely prefix, and return the first under which they exist."""
+) -> None:
+    """Read some collections under each likely prefix, and give the session the first under which they exist."""
     base, declared = application.base_path, description.prefix
     likely = [base if base.endswith(declared) else base + declared, base or application.description_folder, base]
-    paths = [one.create for one in tried if "{" not in one.create][:_MAX_PROBES]
+    lists = [one.listing.endpoint if one.listing else one.read.endpoint.at(one.create) for one in tried]
+    probes = [endpoint.request({}) for endpoint in lists if not endpoint.names][:_MAX_PROBES]
     for prefix in dict.fromkeys(likely):
-        api = Api(session, application.origin + prefix)
-        replies = [api.send("GET", path) for path in paths]
+        session.prefix = prefix
+        replies = list(map(session.read, probes))
         if replies and not any(reply.status for reply in replies) and "TooLarge" not in replies[0].text:
             raise NewFilesError(f"cannot reach {application.origin}; check the URL, and that the application runs")
         if replies and all(reply.status == 401 for reply in replies):
             raise needs_login(str(replies[0]), has_login=has_login)
         if any(map(_shows_endpoint, replies)):
-            return prefix
-    return likely[0]
+            return
+    session.prefix = likely[0]
 
 
 def _shows_endpoint(reply: Exchange) -> bool:
@@ -179,48 +250,11 @@ def _ask(origin: str) -> None:
         raise NewFilesError("nothing was written; --skip PATTERN leaves out some of the endpoints")
 
 
-def _show_skipped(skipped: Sequence[Candidate], say: Say) -> None:
-    for one in skipped[:_MAX_SKIPPED_SHOWN]:
-        say(f"skipped   {one.item}: {one.skipped}")
-    if len(skipped) > _MAX_SKIPPED_SHOWN:
-        say(f"skipped   {len(skipped) - _MAX_SKIPPED_SHOWN} more")
-
-
-def _show_result(one: Candidate, discovery: Discovery, say: Say) -> None:
-    if one in discovery.unproved:
-        say(f"unproved  {one.item}: {discovery.unproved[one]}")
-        return
-    found = discovery.proved[one]
-    proof = found.proof
-    say(
-        f"proved    {one.item}: {', '.join(proof.operations)}"
-        + (f" ({', '.join(proof.fields)})" if proof.fields else "")
-    )
-    for name, reason in (proof.dropped | proof.unproved).items():
-        if name in found.failing_fields:
-            say(f"            updates of {name} fail, and the load will send them: {reason}")
-        elif name in found.doubtful_fields:
-            say(f"            edits of {name} may be lost, and the load will send them: {reason}")
-        elif name != UPDATE:
-            say(f"            without {name}: {reason}")
-    if one.update and not found.fields:
-        why = "no field reads back" if proof.dropped else "it has no text field that is safe to change"
-        say(f"            without {one.update}: {why}, so edits will not be checked")
-
-
-def _show_pace(measured: Measured, pace: Pace, say: Say) -> None:
-    if measured.overlap_failure:
-        say(f"warning: a request failed when {WRITERS} clients wrote at once: {measured.overlap_failure}")
-    start = f", and the start {measured.start_s:.1f} s" if measured.start_s else ""
-    length = f"for {pace.run_time_s} s" if pace.run_time_s else f"and a kill after {pace.fault_at_s} s"
-    load = f"{plural(pace.users, 'user')} {length}"
-    say(f"a request took {measured.request_s * 1000:.0f} ms{start}; the plan has {load}")
-
-
-def _clean_up(session: OwnSession, say: Say) -> None:
+def _clean_up(session: OwnSession) -> Iterator[str]:
+    prefix = session.prefix
     for path in session.clean_up():
-        say(f"warning: {path} could not be deleted; remove it yourself")
+        yield f"warning: {prefix}{path} could not be deleted; remove it yourself"
     for path in session.shared:
-        say(f"warning: several creates led to {path}; if it existed before, they have overwritten it")
-    for create, count in Counter(session.unidentified).items():
-        say(f"warning: {create} may have left {plural(count, 'object')} whose id is unknown")
+        yield f"warning: several creates led to {prefix}{path}; if it existed before, they have overwritten it"
+    for write, count in Counter(f"{sent.method} {prefix}{sent.path}" for sent in session.unidentified).items():
+        yield f"warning: {write} may have left {plural(count, 'object')} whose id is unknown"

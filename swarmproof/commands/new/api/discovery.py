@@ -1,289 +1,251 @@
-"""Tries each candidate on the live application: its parents, a body that it accepts, its id, and then the proof."""
+"""Tries each candidate on the live application: its parents, a create, its id, its DELETE, an update and its list."""
 
-import re
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
-from functools import cache
-from itertools import islice, product
-from typing import Any, Final, NamedTuple
+import contextlib
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cache, partial
+from typing import Any, Final
 
-from swarmproof.commands.new.api.bodies import BodyBuilder, Reference, with_references
+from swarmproof.commands.new.api.bodies import BodyBuilder, Reference, path_members, with_references
 from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.description import Description, Unusable
-from swarmproof.commands.new.api.fields import editable_fields
 from swarmproof.commands.new.api.fixed_values import check_fixed_values
-from swarmproof.commands.new.api.refusals import is_name, noun, words
-from swarmproof.commands.new.api.session import OwnSession
-from swarmproof.workloads.resources.api import Api, Exchange
-from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, token, value_at
-from swarmproof.workloads.resources.proof import NOT_ABSENT, Objects, ResourceProof, prove_resource
-from swarmproof.workloads.resources.routes import Routes
-from swarmproof.workloads.resources.templates import fill, parts_of
+from swarmproof.commands.new.api.identifiers import Made, edit_paths, has_twin, id_guesses
+from swarmproof.commands.new.api.operations import Declared
+from swarmproof.commands.new.api.recipe import Found, Recipe, Refused
+from swarmproof.commands.new.api.refusals import noun
+from swarmproof.commands.new.api.session import OwnApi, OwnSession, may_have_created
+from swarmproof.commands.new.api.updates import Trial, Updates
+from swarmproof.workloads.resources.api import Exchange, Unproved
+from swarmproof.workloads.resources.documents import token, value_at
+from swarmproof.workloads.resources.ids import Origin, is_id
+from swarmproof.workloads.resources.listing import find_row, prove_list
+from swarmproof.workloads.resources.own_objects import Objects
+from swarmproof.workloads.resources.proof import DELETE, prove_resource
+from swarmproof.workloads.resources.templates import fill
 
-# With the proof's 11 requests and two for each field, these keep a usual candidate within 25 requests.
+LIST: Final = "list"
+#: For each alternative of a create.
 _MAX_BODIES: Final = 4
-_MAX_ID_GUESSES: Final = 4
-_MAX_CLEAN_UP_GUESSES: Final = 3
-_MAX_FIELDS: Final = 3
 #: Parents of parents, and references of references.
 _MAX_ANCESTORS: Final = 8
-
-_ID_NAMES: Final = ("id", "number", "iid", "uid", "uuid", "pk", "name", "key", "slug", "login", "username", "index")
-_ID_VALUE: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:~-]{0,199}")
 _REPAIRABLE: Final = (400, 409, 422, 500)
 
 
-class Made(NamedTuple):
-    """One of our objects: the values of its placeholders, and the response to its create."""
-
-    values: dict[str, Any]
-    reply: Any
-
-
-@dataclass
-class Found:
-    """How to create and find the objects of one resource. `shared` is the parent of all children and references."""
-
-    candidate: Candidate
-    template: dict[str, Any]
-    ids: list[str]
-    shared: Made
-    proof: ResourceProof = field(default_factory=ResourceProof)
-
-    @property
-    def failing_fields(self) -> list[str]:
-        """Those whose update got a server error. That may be the very defect, so the load sends them all the same."""
-        failed = {name for name, status in self.proof.update_statuses.items() if status >= 500 or status == 429}
-        return [name for name in self.proof.dropped if name in failed and name not in self.proof.moving]
-
-    @property
-    def doubtful_fields(self) -> list[str]:
-        """Those whose accepted update did not read back, changed another field or was undone by one. Likewise sent."""
-        return [name for name in self.proof.accepted if name in self.proof.dropped]
-
-    @property
-    def fields(self) -> list[str]:
-        return list(dict.fromkeys([*self.proof.fields, *self.failing_fields, *self.doubtful_fields]))
-
-    @property
-    def references(self) -> list[Reference]:
-        return list(dict.fromkeys(one for one in parts_of(self.template) if isinstance(one, Reference)))
-
-    @property
-    def reference_path(self) -> str | None:
-        """Where the response to a create has what other bodies refer to; None if the client chooses it."""
-        if not self.ids:
-            return None
-        return "id" if type(value_at(self.shared.reply, "id")) in (int, str) else self.ids[-1]
-
-
 class Discovery:
-    """`proved` is in an order in which each resource follows those that it needs."""
+    """`results` is in an order in which each resource follows those that it needs."""
 
-    def __init__(self, description: Description, candidates: Sequence[Candidate], session: OwnSession, prefix: str):
-        self.proved: dict[Candidate, Found] = {}
-        self.unproved: dict[Candidate, Unusable] = {}
+    def __init__(self, description: Description, candidates: Sequence[Candidate], session: OwnSession) -> None:
+        self.results: dict[Candidate, Found] = {}
         self._description, self._session = description, session
-        self._api = Api(session, session.origin + prefix)
-        self._prefix = prefix
-        self._begun: list[Candidate] = []
+        #: The resources that are being examined, each with what is known so far.
+        self._drafts: dict[Candidate, Recipe] = {}
+        #: Of each resource, the parent of all its children and references.
+        self._shared: dict[Candidate, Made] = {}
         self._by_noun: dict[str, list[Candidate]] = {}
-        for one in candidates:
-            self._by_noun.setdefault(noun(one.collection), []).append(one)
+        for candidate in candidates:
+            self._by_noun.setdefault(noun(candidate.collection), []).append(candidate)
 
-    def examine(self, one: Candidate) -> None:
-        """Put it into `proved` or `unproved`, and likewise what it needs."""
-        if one in self.proved or one in self.unproved:
-            return
-        self._begun.append(one)
-        try:
-            self.proved[one] = self._prove(one)
-        except Unusable as error:
-            self.unproved[one] = error
-        finally:
-            self._begun.pop()
+    @property
+    def proved(self) -> list[Found]:
+        return [found for candidate, found in self.results.items() if not (found.failure or candidate.only_parent)]
 
-    def _need(self, one: Candidate, role: str) -> Found:
-        if one in self._begun or len(self._begun) > _MAX_ANCESTORS:
-            raise Unusable(f"{role} {one.item}, whose references are cyclic or too deep")
-        if not one.skipped:
-            self.examine(one)
-        if one not in self.proved:
-            raise Unusable(f"{role} {one.item}, which is {'skipped' if one.skipped else 'not proved'}")
-        return self.proved[one]
+    def examine(self, candidate: Candidate) -> Found:
+        """Add it to `results`, after what it needs."""
+        if candidate not in self.results:
+            self._drafts[candidate] = Recipe.described(candidate, candidate.creates[0].endpoint, {})
+            try:
+                self.results[candidate] = self._prove(candidate)
+            except Unusable as error:
+                self.results[candidate] = Found(self._updates(self._drafts[candidate]).described(), error)
+            finally:
+                del self._drafts[candidate]
+        return self.results[candidate]
 
-    def _prove(self, one: Candidate) -> Found:
-        for other in self.proved:
-            if (other.method, other.described_create) == (one.method, one.described_create):
-                raise Unusable(f"its objects are those of {other.item}")
-        scope = self._scope(one, self._need(one.parent, "its parent is").shared) if one.parent else {}
-        template, values, reply = self._find_body(one, scope)
-        ids, made, read = self._find_id(one, values, reply)
-        if one.parent and len(one.assigned) < len(one.names) and _has_twin(ids, reply):
+    def same_objects(self, candidate: Candidate) -> Candidate | None:
+        """Return the proved resource that has the same create under another path."""
+        others = (found.recipe.candidate for found in self.proved if found.recipe.candidate is not candidate)
+        create = candidate.method, candidate.described_create
+        return next((other for other in others if (other.method, other.described_create) == create), None)
+
+    def objects(self, recipe: Recipe, session: OwnSession | None = None) -> Objects:
+        """Raises Unusable if a resource that it needs is not proved."""
+        scope = self._scope(recipe.candidate)
+        references = {reference: self._value_of(reference) for reference in recipe.references}
+        update = recipe.update and replace(recipe.update, body=with_references(recipe.update.body, references))
+        routes, body = replace(recipe, update=update).routes, with_references(recipe.body, references)
+        return Objects((session or self._session).api(routes), routes, lambda: body, scope, None)
+
+    def _prove(self, candidate: Candidate) -> Found:
+        recipe, made = self._find_id(*self._find_create(candidate))
+        if candidate.parent and has_twin(recipe, made.read.document) and len(candidate.assigned) < len(candidate.names):
             # Under the first parent of an empty application, a global id and a number within the parent are both 1.
-            second = self._scope(one, self._make(self.proved[one.parent]))
-            ids, _, _ = self._find_id(one, *self._create(one, template, second))
-        found = Found(one, template, ids, made)
-        references = self._references(template)
-        routes = Routes(one.item, f"{one.method} {one.create}", ids or "id")
-        objects = Objects(
-            Api(self._session, self._api.base_url),
-            routes,
-            lambda: fill(with_references(template, references), {}),
-            scope,
-            None,
-        )
-        try:
-            found.proof = proof = prove_resource(objects, self._fields(one, made, read), one.update)
-        finally:
-            left_behind = objects.clean_up()
-        if not proof.ok:
-            raise Unusable(proof.failure, proof.failure_status)
-        if proof.unproved.get("delete", "").startswith(NOT_ABSENT) and one.parent is None:
-            raise Unusable(f"its test objects may remain, because {proof.unproved['delete']}")
-        if left_behind and one.parent is None:
-            raise Unusable(f"its objects cannot be removed: {proof.unproved.get('delete', 'DELETE failed')}")
+            scope = self._scope(candidate, self._make(self.results[candidate.parent].recipe))
+            recipe, made = self._find_id(recipe, *self._create(recipe, scope))
+        self._drafts[candidate] = recipe
+        if candidate.only_parent:
+            self._shared[candidate] = made
+            return Found(recipe, reference_path=_reference_path(recipe, made))
+        # Nothing is deleted until a second create has made another object. The first may have replaced somebody's.
+        self._shared[candidate] = self._make(recipe)
+        self._drafts[candidate] = recipe = self._find_delete(recipe, made)
+        found = self._updates(recipe).learn(made, self._trial)
+        proof, found.reference_path = found.proof, _reference_path(recipe, made)
+        if proof.failure_exchange:
+            raise Refused(proof.failure, proof.failure_exchange)
+        self._prove_list(found)
+        if recipe.delete and DELETE not in proof.operations:
+            found.unused[DELETE] = Refused("its test objects may remain", proof.exchanges[DELETE])
+            if candidate.parent is None:
+                raise found.unused[DELETE]
+            found.recipe = found.recipe.without_delete()
         return found
 
-    def _scope(self, one: Candidate, parent: Made) -> dict[str, Any]:
-        assert one.parent is not None
-        return {name: parent.values[theirs] for name, theirs in zip(one.scope, one.parent.names, strict=True)}
+    def _updates(self, recipe: Recipe) -> Updates:
+        return Updates(self._description, recipe, partial(self._referred, recipe.candidate))
 
-    def _referred(self, one: Candidate, name: str) -> Candidate | None:
+    def _trial(self, recipe: Recipe, vet_values: bool) -> Trial:
+        objects = self.objects(recipe)
+        assert isinstance(objects.api, OwnApi)
+        try:
+            return Trial(recipe, prove_resource(objects, recipe.fields, vet_values=vet_values), objects.api.writes)
+        finally:
+            objects.clean_up()
+
+    def _need(self, candidate: Candidate, role: str) -> Made:
+        """Return the shared object of another resource."""
+        if candidate in self._drafts or len(self._drafts) > _MAX_ANCESTORS:
+            raise Unusable(f"{role} {candidate.item}, whose references are cyclic or too deep")
+        if candidate.skipped or self.examine(candidate).failure:
+            raise Unusable(f"{role} {candidate.item}, which is {'skipped' if candidate.skipped else 'not proved'}")
+        return self._shared[candidate]
+
+    def _scope(self, candidate: Candidate, parent: Made | None = None) -> dict[str, Any]:
+        if candidate.parent is None:
+            return {}
+        values = (parent or self._need(candidate.parent, "its parent is")).values
+        return {name: values[theirs] for name, theirs in zip(candidate.scope, candidate.parent.names, strict=True)}
+
+    def _referred(self, candidate: Candidate, name: str) -> Candidate | None:
         """Return the resource that a member such as `folder_id` names; the nearest one if there are several."""
-        own = noun(one.collection)
+        own = noun(candidate.collection)
         nouns = (noun(name), own + noun(name))
         named = [other for key in nouns for other in self._by_noun.get(key, []) if key != own]
-        return min(named, key=lambda other: (other.parent is not one.parent, len(other.scope)), default=None)
+        return min(named, key=lambda other: (other.parent is not candidate.parent, len(other.scope)), default=None)
 
-    def _references(self, template: Any) -> dict[Reference, Any]:
-        result = {}
-        for one in parts_of(template):
-            if isinstance(one, Reference):
-                found = self._need(one.target, f"its {one.name} refers to")
-                path, (values, reply) = found.reference_path, found.shared
-                result[one] = value_at(reply, path) if path else values[one.target.names[-1]]
-        return result
+    def _value_of(self, reference: Reference) -> Any:
+        made = self._need(reference.target, f"its {reference.name} refers to")
+        path = reference.member or self.results[reference.target].reference_path
+        if path and not is_id(value_at(made.create.document, path)):
+            raise Refused(f"its {reference.name} needs the {path} of {reference.target.item}", made.create)
+        return value_at(made.create.document, path) if path else str(made.values[reference.target.names[-1]])
 
-    def new_request(self, found: Found) -> tuple[dict[str, Any], Any]:
-        """Return the placeholders and the body for another object of a proved resource."""
-        one = found.candidate
-        scope = self._scope(one, self.proved[one.parent].shared) if one.parent else {}
-        return self._request(one, found.template, scope)
+    def _create(self, recipe: Recipe, scope: dict[str, Any] | None = None) -> tuple[dict[str, Any], Exchange]:
+        objects, values = self.objects(recipe), dict(scope or self._scope(recipe.candidate))
+        if objects.routes.chosen:
+            values[objects.routes.chosen] = token()
+        body = with_references(recipe.body, {reference: self._value_of(reference) for reference in recipe.references})
+        return values, objects.send(recipe.create.request(values, fill(body, values)))
 
-    def _request(self, one: Candidate, template: Any, scope: dict[str, Any]) -> tuple[dict[str, Any], Any]:
-        return scope if one.assigned else {**scope, one.names[-1]: token()}, fill(
-            with_references(template, self._references(template)), {}
-        )
+    def _make(self, recipe: Recipe) -> Made:
+        """Create another object, now that the source of its id is known."""
+        values, create = self._create(recipe)
+        objects = self.objects(recipe)
+        if create.ok and (ids := objects.identify(values, create)) is not None:
+            read = objects.get(objects.routes.item_path(values | ids))
+            if self._session.is_latest(read.path):
+                return Made(values | ids, create, read)
+        raise Refused("a further create did not make a new object", create)
 
-    def _create(self, one: Candidate, template: Any, scope: dict[str, Any]) -> tuple[dict[str, Any], Exchange]:
-        values, body = self._request(one, template, scope)
-        return values, self._api.send(one.method, _routes(one, one.assigned).create_path(values), body)
+    def _read_list(self, candidate: Candidate) -> tuple[Exchange, bool]:
+        declared = candidate.listing
+        endpoint = declared.endpoint if declared else candidate.read.endpoint.at(candidate.create)
+        listing = self._session.read(endpoint.request({}))
+        return listing, "link" in listing.headers or bool(declared and declared.has_query)
 
-    def _read_list(self, one: Candidate) -> tuple[Exchange, bool]:
-        listing = self._api.send("GET", one.create)
-        return listing, "Link" in self._session.headers or bool(one.listing and one.listing.has_query)
+    def _find_create(self, candidate: Candidate) -> tuple[Recipe, dict[str, Any], Exchange]:
+        """Return the first alternative that the application accepts. Otherwise, the likeliest explains the failure."""
+        failures = []
+        for declared in candidate.creates:
+            try:
+                return self._find_body(candidate, declared)
+            except Unusable as error:
+                failures.append((error, self._drafts[candidate]))
+        failure, self._drafts[candidate] = min(failures, key=lambda pair: pair[0].status in (0, 415))
+        raise failure
 
-    def _find_body(self, one: Candidate, scope: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any], Exchange]:
-        body = one.creates[0].schema
-        builder = BodyBuilder(self._description, body, lambda name: self._referred(one, name), one.assigned)
-        read_list = cache(lambda: self._read_list(one))
+    def _find_body(self, candidate: Candidate, declared: Declared) -> tuple[Recipe, dict[str, Any], Exchange]:
+        refer, known = partial(self._referred, candidate), path_members(candidate, declared)
+        builder = BodyBuilder(self._description, declared.schema, refer, candidate.assigned, known)
+        read_list = cache(partial(self._read_list, candidate))
         for _ in range(_MAX_BODIES):
-            template = builder.template()
-            check_fixed_values(one, builder.fixed, read_list)
-            values, reply = self._create(one, template, scope)
+            recipe = self._drafts[candidate] = Recipe.described(candidate, declared.endpoint, builder.template())
+            check_fixed_values(candidate, builder.fixed, read_list)
+            values, reply = self._create(recipe)
+            if reply.ok:
+                return recipe, values, reply
+            if reply.status and may_have_created(reply):
+                with contextlib.suppress(Unusable):  # for the clean-up
+                    self._find_id(recipe, values, reply)
             if reply.status not in _REPAIRABLE or not builder.repair(reply.document or reply.text):
                 break
-        return template, values, reply
+        raise Refused("its create failed", reply)
 
-    def _find_id(self, one: Candidate, values: dict[str, Any], reply: Exchange) -> tuple[list[str], Made, Exchange]:
+    def _find_id(self, recipe: Recipe, values: dict[str, Any], create: Exchange) -> tuple[Recipe, Made]:
         """Only reads are sent to a guessed path, until one shows what the create has sent."""
-        if not reply.ok:
-            if reply.status in (302, 303):
-                self._find_for_clean_up(one, values, reply)
-            raise Unusable(str(reply), reply.status)
-        read = None
-        for ids in islice(_id_guesses(one, reply), _MAX_ID_GUESSES):
-            found = values | {
-                name: value_at(reply.document, path) for name, path in zip(one.assigned, ids, strict=True)
-            }
-            path = _routes(one, ids).item_path(found)
-            read = self._api.send("GET", path)
-            if self._session.is_latest(self._prefix + path):
-                return list(ids), Made(found, reply.document), read
-        self._find_for_clean_up(one, values, reply)
-        if reply.status == 202:
-            raise Unusable(f"the work is asynchronous: {reply}")
-        raise Unusable(f"no read shows the new object: {read}" if read else f"the response has no id: {reply}")
+        objects, found = self.objects(recipe), None
+        row = cache(lambda: find_row(objects.send, objects.routes, values, create.sent) if recipe.listing else None)
+        reads: dict[str, Exchange] = {}
+        for sources in id_guesses(recipe.candidate, create, row):
+            routes = (guess := replace(recipe, ids=sources)).routes
+            ids = routes.identify(create.sent, create.document, create.headers, row() if routes.needs_list else None)
+            if ids is not None and (path := routes.item_path(values | ids)) not in reads:
+                reads[path] = objects.get(path)
+                if self._session.is_latest(path):
+                    found = guess, Made(values | ids, create, reads[path])
+                    break
+        if create.status == 202:
+            raise Refused('the work is asynchronous, which needs a deadline such as within="30s"', create)
+        if found is None:
+            first = f" ({next(iter(reads.values()))})" if reads else ""
+            raise Refused(f"no read shows the new object, so id= is not known{first}", create)
+        return found
 
-    def _find_for_clean_up(self, one: Candidate, values: dict[str, Any], reply: Exchange) -> None:
-        """The checks need the id in the response's body. To delete the object, `Location` or a sent name will do."""
-        if len(one.assigned) != 1:
+    def _find_delete(self, recipe: Recipe, made: Made) -> Recipe:
+        """This precedes the proof, so that an application which cannot delete gets no further objects."""
+        candidate, create = recipe.candidate, made.create
+        if candidate.delete is None:
+            return recipe
+        attempts = []
+        for known, endpoint in edit_paths(recipe, candidate.delete, made):
+            objects = self.objects(guess := replace(known, delete=endpoint))
+            ids = objects.routes.identify(create.sent, create.document, create.headers) or {}
+            reply = objects.send(endpoint.request(ids | made.values))
+            read = objects.get(made.read.path)
+            if reply.ok and not self._session.is_ours(read.path):
+                return guess
+            attempts.append((guess, read if reply.ok else reply))
+        likeliest, evidence = attempts[0]
+        self._session.api(likeliest.routes)  # for the clean-up
+        if candidate.parent is None:
+            raise Refused("its test objects may remain, because a DELETE did not remove one", evidence)
+        return likeliest
+
+    def _prove_list(self, found: Found) -> None:
+        recipe = found.recipe
+        if recipe.listing is None:
             return
-        last = self._session.location.partition("?")[0].rstrip("/").rpartition("/")[2].removesuffix(".json")
-        guesses = [*filter(_ID_VALUE.fullmatch, [last]), *filter(is_token, parts_of(reply.sent))]
-        for guess in guesses[:_MAX_CLEAN_UP_GUESSES]:
-            path = _routes(one, one.assigned).item_path(values | {one.assigned[0]: guess})
-            self._api.send("GET", path)
-            if self._session.is_latest(self._prefix + path):
-                return
-
-    def _make(self, found: Found) -> Made:
-        """Create another object of a proved resource."""
-        one = found.candidate
-        scope = self._scope(one, self.proved[one.parent].shared) if one.parent else {}
-        return self._find_id(one, *self._create(one, found.template, scope))[1]
-
-    def _fields(self, one: Candidate, made: Made, read: Exchange) -> list[str]:
-        declared = editable_fields(self._description, one, one.updates[0]) if one.updates else []
-        fields = [member.path for member in declared if member.field and not member.field.values]
-        in_path = {value.lower() for value in made.values.values() if isinstance(value, str)}
-        fields = [name for name in fields if str(value_at(read.document, name)).lower() not in in_path]  # would move it
-        shown = [name for name in fields if value_at(read.document, name.partition(".")[0]) is not MISSING]
-        return (shown or fields)[:_MAX_FIELDS]
+        try:
+            found.recipe = replace(recipe, listing=prove_list(self.objects(recipe)))
+        except Unproved as error:
+            found.unused[LIST] = Refused("it does not show a new object, so duplicates are not checked", error.reply)
+            if recipe.routes.needs_list:
+                raise Refused("the list does not show a new object", error.reply) from None
+            found.recipe = replace(recipe, listing=None)
 
 
-def _routes(one: Candidate, ids: Sequence[str]) -> Routes:
-    return Routes(one.item, f"{one.method} {one.create}", ids or "id")
-
-
-def _id_members(reply: Exchange) -> dict[str, Any]:
-    """Return the members of a response that may be ids: by their name, or because they repeat a text of the body."""
-    sent = {one for one in parts_of(reply.sent) if isinstance(one, str)}
-    return {
-        path: value
-        for path, value in leaves(reply.document)
-        if type(value) in (int, str)
-        and _ID_VALUE.fullmatch(str(value))
-        and path.count(".") < 2
-        and all(map(is_name, path.split(".")))
-        and (value in sent or set(words(path)[-1:]) & {*_ID_NAMES, "sid", "gid"})
-    }
-
-
-def _id_guesses(one: Candidate, reply: Exchange) -> Iterator[tuple[str, ...]]:
-    """Yield a dotted path for each assigned placeholder, the likeliest first, and each set of values once."""
-    members = _id_members(reply)
-
-    def ranked(name: str) -> list[str]:
-        wanted, is_last = words(name), name == one.names[-1]
-
-        def rank(path: str) -> tuple[bool, bool, int, bool, int]:
-            outer, _, last = path.rpartition(".")
-            is_named = words(last) in (wanted, wanted[-1:])
-            # `owner.id` is rarely what stands for {owner}; its name is.
-            is_number_for_name = "id" not in wanted and not is_last and isinstance(members[path], int)
-            order = _ID_NAMES.index(last) if last in _ID_NAMES else len(_ID_NAMES)
-            return not is_last and words(outer) != wanted, is_number_for_name, bool(outer), not is_named, order
-
-        by_value = {members[path]: path for path in sorted(members, key=rank, reverse=True)}
-        return sorted(by_value.values(), key=rank)[:_MAX_ID_GUESSES]
-
-    return product(*map(ranked, one.assigned))
-
-
-def _has_twin(ids: Sequence[str], reply: Exchange) -> bool:
-    members = _id_members(reply)
-    numbers = [members[path] for path in ids if str(members[path]).isdecimal()]
-    depth = max((path.count(".") for path in ids), default=0)
-    return any(value in numbers and path not in ids and path.count(".") <= depth for path, value in members.items())
+def _reference_path(recipe: Recipe, made: Made) -> str | None:
+    if (source := recipe.routes.ids.get(recipe.candidate.names[-1])) is None:
+        return None
+    paths = ["id", source.name] if source.origin is Origin.REPLY else ["id"]
+    return next((path for path in paths if is_id(value_at(made.create.document, path))), None)

@@ -4,65 +4,59 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from threading import Barrier, BrokenBarrierError
-from typing import Any, Final
+from typing import Final
 
-from swarmproof.commands.new.api.discovery import Discovery, Found
+from swarmproof.commands.new.api.discovery import Discovery
 from swarmproof.commands.new.api.pacing import WRITERS
-from swarmproof.commands.new.api.session import OwnSession
-from swarmproof.workloads.resources.api import Api, Exchange
-from swarmproof.workloads.resources.documents import token, with_value
-from swarmproof.workloads.resources.routes import Routes
+from swarmproof.commands.new.api.recipe import Found
+from swarmproof.commands.new.api.session import OwnApi, OwnSession
+from swarmproof.workloads.resources.api import Exchange, Unproved
+from swarmproof.workloads.resources.own_objects import Objects
+from swarmproof.workloads.resources.proof import DELETE
 
 #: A round takes four requests for each writer, and tries as many resources.
 _MAX_ROUNDS: Final = 4
 _REFUSALS: Final = (0, 409, 423, 429)
 
 
-def overlap_failure(discovery: Discovery, session: OwnSession, prefix: str) -> str:
+def overlap_failure(discovery: Discovery, session: OwnSession) -> str:
     """Have several writers create, update and delete an object each. Return the first failure, or ""."""
-    proved = [one for one in discovery.proved.values() if "delete" in one.proof.operations]
+    proved = [found for found in discovery.proved if DELETE in found.proof.operations]
     rounds = min(max(len(proved) // WRITERS, 1), _MAX_ROUNDS) if proved else 0
     for first in range(0, rounds * WRITERS, WRITERS):
         session.raise_interrupt()
         chosen = [proved[(first + at) % len(proved)] for at in range(WRITERS)]
-        sessions, barrier = [session.sibling() for _ in chosen], Barrier(WRITERS)
-        requests = list(map(discovery.new_request, chosen))
+        siblings, barrier = [session.sibling() for _ in chosen], Barrier(WRITERS)
+        objects = [discovery.objects(found.recipe, sibling) for found, sibling in zip(chosen, siblings, strict=True)]
         try:
             with ThreadPoolExecutor(WRITERS) as pool:
-                writers = [
-                    pool.submit(_write, found, *request, own, prefix, barrier)
-                    for found, request, own in zip(chosen, requests, sessions, strict=True)
-                ]
+                writes = list(pool.map(_write, chosen, objects, [barrier] * WRITERS))
         finally:
-            for own in sessions:
-                session.adopt(own)
-        for reply in (reply for writer in writers for reply in writer.result()):
+            for sibling in siblings:
+                session.adopt(sibling)
+        for reply in (reply for replies in writes for reply in replies):
             if reply.status >= 500 or reply.status in _REFUSALS:
                 return str(reply)
     return ""
 
 
-def _write(  # noqa: PLR0917
-    found: Found, values: dict[str, Any], body: Any, session: OwnSession, prefix: str, barrier: Barrier
-) -> Sequence[Exchange]:
-    one, proof, api = found.candidate, found.proof, Api(session, session.origin + prefix)
-    routes = Routes(one.item, f"{one.method} {one.create}", found.ids or "id")
-
-    def together(method: str, path: str, sent: Any = None) -> Exchange:
+def _write(found: Found, objects: Objects, barrier: Barrier) -> Sequence[Exchange]:
+    def wait_for_others() -> None:
         with suppress(BrokenBarrierError):  # another writer has ended
             barrier.wait()
-        return api.send(method, path, sent)
 
+    fields = [field for field in found.recipe.fields if field.name in found.proof.fields]
     try:
-        replies = [together(one.method, routes.create_path(values), body)]
-        if not replies[0].ok or (assigned := routes.assigned_in(replies[0].document)) is None:
-            return replies
-        replies.append(api.send("GET", path := routes.item_path(values | assigned)))
-        if not session.is_latest(prefix + path):
-            return replies
-        if proof.update:
-            change = with_value(body if proof.update == "PUT" else {}, proof.fields[0], token())
-            replies.append(together(proof.update, path, change))
-        return [*replies, together("DELETE", path)]
+        wait_for_others()
+        subject = objects.create()
+        wait_for_others()
+        if fields and objects.routes.update:
+            objects.send(subject.edits.request(objects.routes.update, {fields[0]: fields[0].after(None)}))
+        wait_for_others()
+        objects.delete(subject.path)
+    except Unproved:  # its writes show why
+        pass
     finally:
         barrier.abort()
+    assert isinstance(objects.api, OwnApi)
+    return objects.api.writes

@@ -1,7 +1,7 @@
 """The command's only way to the network: one host, no redirects to others, and no change to another's object.
 
 An object is ours once a read of it shows a random token of the write just before. Only then may it be updated or
-deleted, whatever the description or a response claims.
+deleted, whatever the description or a response claims. A list proves nothing: only the path of one object does.
 """
 
 import base64
@@ -13,6 +13,8 @@ import signal
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
 from typing import Any, Final, NamedTuple
 from urllib.parse import urljoin, urlsplit
 
@@ -23,9 +25,11 @@ from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.redaction import HIDDEN, redact, remember_secret
 from swarmproof.records.plain_text import printable
-from swarmproof.workloads.resources.api import TIMEOUT_S, parsed
-from swarmproof.workloads.resources.documents import leaves
-from swarmproof.workloads.resources.proof import marker
+from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
+from swarmproof.workloads.resources.documents import is_token, leaves, marker, members, name_of
+from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path
+from swarmproof.workloads.resources.routes import Matcher, Routes
+from swarmproof.workloads.resources.templates import parts_of
 
 _MAX_RESPONSE_BYTES: Final = 8 << 20
 _CHUNK_BYTES: Final = 1 << 20
@@ -37,7 +41,8 @@ _MAX_UNANSWERED: Final = 3
 #: A shorter part of a header's value occurs in any text.
 _MIN_SECRET_CHARS: Final = 4
 
-_MAY_HAVE_CREATED: Final = (302, 303, 500, 502, 504)
+_MAY_HAVE_CREATED: Final = (0, 302, 303, 500, 502, 504)
+_GONE: Final = (404, 410)
 _TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 _HEADER: Final = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,63}):[ \t]*([!-~][ -~]*)")
 _SCHEMES: Final = frozenset({"basic", "bearer", "token", "apikey"})
@@ -95,10 +100,6 @@ class Reply(NamedTuple):
     headers: Mapping[str, str]
 
 
-class NotOurObject(OSError):
-    """The request was not sent."""
-
-
 class ResponseTooLarge(OSError):
     """Or too slow."""
 
@@ -117,7 +118,7 @@ class _Http(requests.Session):
         """Errors: OSError."""
         deadline_s, content = time.monotonic() + _RESPONSE_WITHIN_S, bytearray()
         try:
-            with self.request(method, url, stream=True, allow_redirects=False, **more) as response:
+            with self.request(method, url, stream=True, **more | {"allow_redirects": False}) as response:
                 while chunk := response.raw.read1(_CHUNK_BYTES, decode_content=True):
                     content += chunk
                     if len(content) > limit_bytes or time.monotonic() > deadline_s:
@@ -170,149 +171,225 @@ def needs_login(evidence: str, *, has_login: bool) -> NewFilesError:
     return NewFilesError(f"a login is needed; give its header, such as Authorization, with --header ({evidence})")
 
 
+class _State(Enum):
+    OURS = auto()
+    #: An update has hidden or moved it. Only another update, which undoes that, is sent.
+    HIDDEN = auto()
+    #: Its id may have been given away, so nothing is sent until a read shows it again.
+    DELETED = auto()
+
+
+@dataclass(eq=False)
+class _Object:
+    """`item` is its resource's path, `tokens` are all that were sent to it, and `shown` is its latest read."""
+
+    item: str
+    created: Exchange
+    tokens: set[str]
+    path: str = ""
+    shown: Any = None
+    state: _State = _State.OURS
+
+    def values(self, routes: Routes) -> dict[str, Any]:
+        """Return its placeholders. A further id counts only if its read shows it."""
+        created, matcher = self.created, Matcher(routes)
+        ids = (routes.identify(created.sent, created.document, created.headers) or {}).items()
+        further = {name: value for name, value in ids if value in parts_of(self.shown)}
+        return (matcher.create(created.path) or {}) | further | matcher.placeholders(self.path)
+
+    def path_for(self, routes: Routes, edit: Endpoint) -> str:
+        values = self.values(routes)
+        return filled_path(edit.path, values) if values.keys() >= set(edit.names) else ""
+
+
+class OwnApi(Api):
+    """The requests to one resource. `writes` has those that were no reads."""
+
+    def __init__(self, session: "OwnSession", routes: Routes) -> None:
+        super().__init__(session, session.origin + session.prefix)
+        self._guard, self._routes = session, routes
+        self.writes: list[Exchange] = []
+
+    def exchange(self, request: Request) -> Exchange:
+        self.requests += 1
+        reply = self._guard.exchange(self._routes, request)
+        self.writes += [] if request.method == "GET" else [reply]
+        return reply
+
+
 class OwnSession:
-    """Has the methods of a session that the proof uses. It sends no write until `may_write` is set."""
+    """Sends no write until `may_write` is set. Paths are relative to `prefix`."""
 
     def __init__(self, origin: str, login: Login) -> None:
-        self.origin, self.may_write, self.requests = origin, False, 0
-        #: The paths of our objects, oldest first.
-        self.owned: list[str] = []
-        #: The writes that succeeded or got no response, and whose object was not found afterwards.
-        self.unidentified: list[str] = []
+        self.origin, self.prefix, self.may_write, self.requests = origin, "", False, 0
+        #: The writes that may have made or moved an object that was not found afterwards.
+        self.unidentified: list[Request] = []
         #: The paths to which several creates led. Such an object may have existed before, and is never deleted.
         self.shared: list[str] = []
-        #: That header of the response to the latest create.
-        self.location = ""
-        #: The headers of the latest response.
-        self.headers: Mapping[str, str] = {}
         #: The time that each response took, except those of siblings.
         self.times_s: list[float] = []
         self._http, self._login = _Http(login.headers), login
+        #: By path, oldest first, until a read shows that one is gone.
+        self._objects: dict[str, _Object] = {}
+        #: By the path of a resource, what is known last about its endpoints.
+        self._routes: dict[str, Routes] = {}
+        #: The object of the latest create or update, and the tokens that no earlier write had.
+        self._latest: _Object | None = None
         self._tokens: set[str] = set()
-        self._latest_update = ""
         self._earlier_tokens: set[str] = set()
-        self._is_object_sought = False
-        self._foreign: set[str] = set()
-        #: By path, the latest read of each object of ours, until a read shows that it is gone.
-        self._shown: dict[str, Any] = {}
         self._signal: int | None = None
         self._handlers: dict[signal.Signals, Any] = {}
         self._unanswered = 0
 
-    def request(self, method: str, url: str, *, json: Any = None, headers: Any = None, **_: Any) -> Reply:
-        """Errors: OSError; NewFilesError if the application is gone."""
-        path = url.removeprefix(self.origin)
-        if not path.startswith("/") or {".", ".."} & set(path.split("/")):
-            raise NotOurObject
-        is_create = method in ("POST", "PUT") and path not in self.owned
-        if method != "GET":
-            self._before_write(method, path, json, is_create)
-        self.requests += 1
-        began_s = time.monotonic()
-        try:
-            reply = self._http.exchange(method, url, _MAX_RESPONSE_BYTES, json=json, headers=headers, timeout=TIMEOUT_S)
-        except OSError:
-            self._unanswered += 1
-            raise
-        self._unanswered, self.headers = 0, reply.headers
-        self.times_s.append(time.monotonic() - began_s)
-        if is_create:
-            self.location = reply.headers.get("Location", "")
-        if 200 <= reply.status_code < 300:
-            self._after_success(method, path, reply)
-            if method == "GET" and path in self.owned:
-                self._shown[path] = parsed(reply.content)
+    def api(self, routes: Routes) -> OwnApi:
+        self._routes[routes.item] = routes
+        return OwnApi(self, routes)
+
+    def read(self, request: Request) -> Exchange:
+        """Send a GET that concerns no single object."""
+        return self._send(request) if request.method == "GET" else _refused(request)
+
+    def exchange(self, routes: Routes, request: Request) -> Exchange:
+        """A write that is not allowed gets the status 0. Errors: NewFilesError if the application is gone."""
+        if request.method == "GET":
+            reply = self._send(request)
+            if Matcher(routes).item(request.path) == (request.path.rstrip("/"), ""):
+                self._after_read(routes, reply)
             return reply
-        if method == "GET" and reply.status_code in (404, 410):
-            self._shown.pop(path, None)
-        if is_create and reply.status_code not in _MAY_HAVE_CREATED:
-            self.unidentified.pop()
-            self._tokens, self._is_object_sought = set(), False
-        elif method in ("GET", "DELETE") and reply.status_code in (404, 410) and path in self.owned:
-            self.owned.remove(path)
-            if self._latest_update.endswith(f" {path}"):  # it has moved, and the next read may find it
-                self.unidentified.append(self._latest_update)
-                self._is_object_sought = True
+        if not self.may_write:
+            return _refused(request)
+        if target := self._target(routes, request):
+            return self._delete(target, request) if request.method == "DELETE" else self._update(target, request)
+        return self._create(routes, request)
+
+    def _send(self, request: Request) -> Exchange:
+        if not request.path.startswith("/") or {".", ".."} & set(request.path.split("/")):
+            return _refused(request)
+        self.requests += 1
+        url, began_s = self.origin + self.prefix + request.url, time.monotonic()
+        try:
+            reply = self._http.exchange(
+                request.method, url, _MAX_RESPONSE_BYTES, **request.arguments(), timeout=TIMEOUT_S
+            )
+        except OSError as error:
+            self._unanswered += 1
+            return Exchange(request, 0, type(error).__name__)
+        self._unanswered = 0
+        self.times_s.append(time.monotonic() - began_s)
         # Before anything shortens the text, and with it a secret that the server repeats.
-        return reply._replace(content=self._login.hide(reply.content.decode(errors="replace")).encode())
+        exchange = Exchange.of(request, reply)
+        return replace(exchange, text=self._login.hide(exchange.text))
 
-    def _before_write(self, method: str, path: str, body: Any, is_create: bool) -> None:
-        chosen = set(_TOKEN.findall(path.rstrip("/").rpartition("/")[2])) if is_create else set()
-        if not self.may_write or not (path in self.owned or method == "POST" or chosen):
-            raise NotOurObject
-        if method != "DELETE":
-            self.raise_interrupt()
-            if self._unanswered >= _MAX_UNANSWERED:
-                raise NewFilesError(f"{self.origin} stopped answering; check the application and try again")
+    def _target(self, routes: Routes, request: Request) -> _Object | None:
+        """Return the object of ours that an update or a DELETE would change."""
+        edit = routes.delete if request.method == "DELETE" else routes.update
+        if edit is None or edit.method != request.method:
+            return None
+        for own in self._objects.values():
+            is_undo = own.state is _State.HIDDEN and own is self._latest and edit is routes.update
+            may_change = own.item == routes.item and (own.state is _State.OURS or is_undo)
+            if may_change and own.path_for(routes, edit) == request.path:
+                return own
+        return None
+
+    def _begin_write(self, request: Request) -> None:
+        if self._unanswered >= _MAX_UNANSWERED:
+            raise NewFilesError(f"{self.origin} stopped answering; check the application and try again")
         # An earlier token, such as a parent's name, may also be in other objects.
-        self._tokens = (chosen | set(_TOKEN.findall(jsonlib.dumps(body)))) - self._earlier_tokens
+        self._tokens = set(_TOKEN.findall(jsonlib.dumps([request.path, request.body]))) - self._earlier_tokens
         self._earlier_tokens |= self._tokens
-        self._is_object_sought = is_create
-        self._latest_update = "" if is_create or method == "DELETE" else f"{method} {path}"
-        if is_create:
-            self.unidentified.append(f"{method} {path}")
 
-    def _after_success(self, method: str, path: str, reply: Reply) -> None:
-        if method == "DELETE":
-            self.owned.remove(path)
-        elif method == "GET" and self._tokens and path not in self._foreign:
-            texts = (one.lower() for _, one in leaves(parsed(reply.content)) if isinstance(one, str))
-            if self._tokens.isdisjoint(texts):
-                return
-            if path not in self.owned:
-                self.owned.append(path)
-            elif self._is_object_sought:  # two creates led to one object, so it may have existed before
-                self.owned.remove(path)
-                self._foreign.add(path)
-                self.shared.append(path)
-                return
-            if self._is_object_sought:
-                self.unidentified.pop()
-                self._is_object_sought = False
+    def _create(self, routes: Routes, request: Request) -> Exchange:
+        values = Matcher(routes).create(request.path) if request.method == routes.create.method else None
+        if values is None or not (is_token(values[routes.chosen]) if routes.chosen else request.method == "POST"):
+            return _refused(request)
+        self.raise_interrupt()
+        self._begin_write(request)
+        self._latest, reply = None, self._send(request)
+        if may_have_created(reply):
+            self._latest = _Object(routes.item, reply, set(self._tokens))
+            self.unidentified.append(request)
+        else:
+            self._earlier_tokens -= self._tokens  # the same request may be repeated
+        return reply
 
-    def close(self) -> None:
-        self._http.close()
+    def _update(self, target: _Object, request: Request) -> Exchange:
+        if target.state is _State.OURS:
+            self.raise_interrupt()
+        repeated = self._tokens if target is self._latest else set()
+        self._begin_write(request)
+        self._latest, self._tokens = target, self._tokens or repeated
+        target.tokens |= self._tokens
+        reply = self._send(request)
+        if reply.status == 201 and request.method == "PUT" and request.path != target.path:
+            self.unidentified.append(request)
+        return reply
+
+    def _delete(self, target: _Object, request: Request) -> Exchange:
+        self._latest, reply = None, self._send(request)
+        if reply.ok or reply.status in _GONE:
+            target.state = _State.DELETED
+        return reply
+
+    def _after_read(self, routes: Routes, read: Exchange) -> None:
+        known, latest = self._objects.get(read.path), self._latest
+        texts = _texts_of(read.document) if read.ok and read.path not in self.shared else set()
+        if latest and latest is not known and latest.item == routes.item and texts & self._tokens:
+            self._place(latest, read)
+        elif known is None:
+            return
+        elif texts & known.tokens and not (known.state is _State.DELETED and marker(known.shown, read.document)):
+            known.state, known.shown = _State.OURS, read.document
+        elif known.state is _State.DELETED:
+            if read.ok or read.status in ABSENT:
+                del self._objects[read.path]
+        elif read.status in _GONE:
+            known.state = _State.HIDDEN if known is latest or known.state is _State.HIDDEN else _State.DELETED
+
+    def _place(self, own: _Object, read: Exchange) -> None:
+        """A read has found a new object, or one that has moved."""
+        if (other := self._objects.pop(read.path, None)) and other.state is _State.OURS:
+            self.shared.append(read.path)
+            return
+        if own.path:
+            self._objects.pop(own.path, None)
+        else:
+            self.unidentified.remove(own.created.request)
+        own.path, own.shown, own.state = read.path, read.document, _State.OURS
+        self._objects[read.path] = own
 
     def sibling(self) -> "OwnSession":
         """Return a session for another thread. Pass it to `adopt` afterwards."""
         other = OwnSession(self.origin, self._login)
-        other.may_write, other._earlier_tokens = self.may_write, set(self._earlier_tokens)
+        other.prefix, other.may_write, other._earlier_tokens = self.prefix, self.may_write, set(self._earlier_tokens)
         return other
 
     def adopt(self, other: "OwnSession") -> None:
         """Take over what a sibling has to delete or to report."""
         self.requests += other.requests
-        self.owned += [path for path in other.owned if path not in self.owned and path not in self._foreign]
         self.unidentified += other.unidentified
-        self._shown |= other._shown
+        for path, own in other._objects.items():
+            if path not in self.shared and not self.is_ours(path):
+                self._objects[path] = own
+
+    def is_ours(self, path: str) -> bool:
+        return path in self._objects and self._objects[path].state is _State.OURS
 
     def is_latest(self, path: str) -> bool:
         """Return whether this is the object of the latest create."""
-        return not self._is_object_sought and self.owned[-1:] == [path]
+        return self.is_ours(path) and self._objects[path] is self._latest
 
     def clean_up(self) -> list[str]:
         """Delete our objects, children first. Return the paths of those that remain."""
-        for path in self.owned[::-1]:
-            self._try("DELETE", path)
+        self._latest, objects = None, [(own, self._routes[own.item]) for own in self._objects.values()]
+        for own, routes in reversed(objects):
+            if self._unanswered <= _MAX_UNANSWERED:
+                self.exchange(routes, routes.delete.request({}, path=own.path_for(routes, routes.delete) or "/"))
         # One that cannot be deleted may have gone with its parent, and a DELETE may succeed without effect.
-        paths = [path for path in dict.fromkeys([*self._shown, *self.owned]) if path not in self._foreign]
-        return [path for path in paths if self._remains(path)]
-
-    def _try(self, method: str, path: str) -> Reply | None:
-        if self._unanswered <= _MAX_UNANSWERED:
-            with contextlib.suppress(OSError):
-                return self.request(method, self.origin + path)
-        return None
-
-    def _remains(self, path: str) -> bool:
-        before, read = self._shown.get(path), self._try("GET", path)
-        if path in self.owned or read is None or read.status_code != 200:
-            return path in self.owned
-        after = parsed(read.content)
-        is_same = not set(_TOKEN.findall(jsonlib.dumps(before).lower())).isdisjoint(
-            _TOKEN.findall(jsonlib.dumps(after).lower())
-        )
-        return is_same and not marker(before, after)
+        for own, routes in objects:
+            if self._unanswered <= _MAX_UNANSWERED:
+                self.exchange(routes, routes.get(own.path))
+        return [path for path, own in self._objects.items() if own.state is not _State.DELETED]
 
     @contextlib.contextmanager
     def interrupts_between_objects(self) -> Iterator[None]:
@@ -337,3 +414,17 @@ class OwnSession:
             self._signal = None
             if callable(handler := self._handlers[signal.Signals(number)]):
                 handler(number, None)
+
+
+def may_have_created(reply: Exchange) -> bool:
+    return reply.ok or reply.status in _MAY_HAVE_CREATED
+
+
+def _refused(request: Request) -> Exchange:
+    return Exchange(request, 0, "not sent, because no read has shown that the object is a test object")
+
+
+def _texts_of(document: Any) -> set[str]:
+    """A list of one may be the object's envelope. Beside an id, it has related objects instead."""
+    has_id = any(name_of(path) == "id" for path, _ in leaves(document))
+    return {text.lower() for _, text in (leaves if has_id else members)(document) if isinstance(text, str)}

@@ -7,8 +7,8 @@ from tests.commands.new.api.application import Application
 
 
 @contextmanager
-def serving():
-    with Application() as server:
+def serving(server):
+    with server:
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         try:
@@ -20,12 +20,12 @@ def serving():
 
 @pytest.fixture
 def app():
-    with serving() as server:
+    with serving(Application()) as server:
         yield server
 
 
 @pytest.fixture
 def other():
     """A second host, which no request may reach."""
-    with serving() as server:
+    with serving(Application()) as server:
         yield server

@@ -15,7 +15,7 @@ import pytest
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_TERMINATED, EXIT_UNKNOWN
 from tests.commands.new.api.application import PREFIX, description
-from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
+from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly, skip_warm_up
 from tests.commands.new.elsewhere import DEADLINE_S
 
 EXTENDED = pytest.mark.extended
@@ -100,6 +100,7 @@ def test_left_behind_is_what_the_application_still_has(app, tmp_path, command) -
 
 
 def start(app, folder, command, *arguments, races=False):
+    skip_warm_up(folder)
     script = folder / "locustfile.py"
     text = script.read_text().replace("races=True", f"races={races}")
     script.write_text(re.sub(r"between\(.*\)", "between(0.02, 0.05)", text))

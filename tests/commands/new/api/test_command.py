@@ -15,10 +15,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.commands.new.api.command import write_api
-from swarmproof.commands.new.api.session import Login, NotOurObject, OwnSession
+from swarmproof.commands.new.api.command import Options, write_api
+from swarmproof.commands.new.api.session import Login, OwnSession
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
+from swarmproof.workloads.resources.endpoint import Request
+from swarmproof.workloads.resources.routes import Routes
 from tests.commands.new.api import application
 from tests.commands.new.api.application import PREFIX, description, resource
 from tests.commands.new.elsewhere import DEADLINE_S, run
@@ -31,8 +33,8 @@ NEW_API = (sys.executable, "-m", "swarmproof", "new", "api")
 
 
 def new_api(source, folder, **given):
-    arguments = {"host": None, "command": None, "headers": [], "skip": [], "is_allowed": True} | given
-    write_api(f"{source.url}/openapi.json" if hasattr(source, "url") else str(source), folder=folder, **arguments)
+    source = f"{source.url}/openapi.json" if hasattr(source, "url") else str(source)
+    write_api(Options(source, folder, **{"is_allowed": True} | given))
 
 
 def declared(folder: Path) -> dict[str, dict[str, str]]:
@@ -45,10 +47,16 @@ def declared(folder: Path) -> dict[str, dict[str, str]]:
     }
 
 
-def run_briefly(folder: Path, *arguments: str):
+def skip_warm_up(folder: Path) -> None:
+    plan = folder / "plan.toml"
+    plan.write_text(re.sub(r"(warm_up|spawn_rate) = .*\n", "", plan.read_text()))
+
+
+def run_briefly(folder: Path, *arguments: str, races=False):
     script = folder / "locustfile.py"
-    text = script.read_text().replace("races=True", "races=False")
+    text = script.read_text().replace("races=True", f"races={races}")
     script.write_text(re.sub(r"between\(.*\)", "between(0.02, 0.05)", text))
+    skip_warm_up(folder)
     return run("swarmproof", "run", "plan.toml", "-u", "4", *arguments, directory=folder)
 
 
@@ -66,9 +74,9 @@ def test_parents_references_ids_and_refusals(app, other, tmp_path, capsys) -> No
     assert "'folder_id': folders.ref('id')" in found["pins"]["body"]
     assert "'color'" in found["pins"]["body"]
     assert tomllib.loads((tmp_path / "plan.toml").read_text())["load"]["host"] == app.url
-    assert 'returned 422: {"message": "the quarter is closed"}' in capsys.readouterr().out
+    assert '422 {"message": "the quarter is closed"}' in capsys.readouterr().out
     assert not any("webhooks" in path for _, path, *_ in app.requests)
-    assert len(app.requests) <= 27 * 4
+    assert len(app.requests) <= 45 * 4
     assert (app.objects, other.requests) == ({}, [])
 
 
@@ -109,9 +117,8 @@ def test_a_resource_whose_deletions_do_nothing_is_not_proved(app, tmp_path, caps
 def test_the_session_sends_no_write_to_what_is_not_ours(app, method, path) -> None:
     session = OwnSession(app.url, Login([]))
     session.may_write = True
-    with pytest.raises(NotOurObject):
-        session.request(method, app.url + PREFIX + path, json={})
-    assert app.requests == []
+    routes = Routes("/folders/{id}/", "PUT /folders/{id}/", update="PATCH" if method == "DELETE" else method)
+    assert (session.exchange(routes, Request(method, path, {})).status, app.requests) == (0, [])
 
 
 def test_without_a_terminal_nothing_is_written_unless_yes_is_given(app, tmp_path, capsys) -> None:
@@ -171,8 +178,8 @@ def test_an_error_leaves_nothing(app, tmp_path, monkeypatch) -> None:
     assert app.objects == {}
 
 
-@pytest.mark.parametrize("status", [201, 303])
-def test_an_object_whose_id_is_only_in_a_header_is_deleted(app, tmp_path, status) -> None:
+@pytest.mark.parametrize("status", [202, 303, 500])
+def test_the_object_of_an_unusable_create_is_deleted(app, tmp_path, status) -> None:
     def create(method, path, sent):
         if method != "POST":
             return None
@@ -212,7 +219,7 @@ def test_the_login_and_control_characters_reach_no_file_or_output(app, tmp_path,
     app.intercept = lambda _, path, __: path.endswith("/reports") and (500, f"\x1b[2J\x9b{secret}".encode())
     new_api(app, tmp_path, headers=[f"Authorization: {app.login}"])
     said = "".join([*capsys.readouterr(), *(path.read_text() for path in tmp_path.iterdir())])
-    assert "returned 500" in said
+    assert "reply    500" in said
     assert "API_AUTHORIZATION" in said
     assert secret not in said
     assert said.replace("\n", "").isprintable()
@@ -255,7 +262,10 @@ def test_texts_of_the_description_stay_data(app, tmp_path) -> None:
     app.description = description(paths) | {"info": {"title": odd}}
     new_api(app, tmp_path)
     assert list(declared(tmp_path)) == ["folders"]
-    assert not any("raise SystemExit" in path.read_text() for path in tmp_path.iterdir())
+    assert not any(
+        isinstance(node, ast.Raise) for node in ast.walk(ast.parse((tmp_path / "locustfile.py").read_text()))
+    )
+    assert all(path.read_text().replace("\n", "").isprintable() for path in tmp_path.iterdir())
 
 
 @pytest.mark.further
@@ -283,6 +293,9 @@ def test_a_file_with_the_prefix_in_the_host(app, tmp_path, servers, path) -> Non
         (f"http://me:{SECRET}@127.0.0.1/a", {}, "--header"),
         ("{url}/openapi.json", {"headers": [SECRET]}, "a name and a value"),
         ("{url}/openapi.json", {"headers": [f"A: {SECRET}\r\nB: c"]}, "a name and a value"),
+        ("{url}/openapi.json", {"parameters": ["folder"]}, "a name and a value"),
+        ("{url}/openapi.json", {"parameters": ["folder=1", "folder=2"]}, "twice"),
+        ("{url}/openapi.json", {"include": ["/none"]}, "matches no path"),
         ("/openapi.json", {"command": "serve"}, "put {port}"),
         ("/openapi.json", {"command": f"serve {{port}} {SECRET}", "headers": [LOGIN]}, "env.NAME"),
     ],
@@ -347,6 +360,7 @@ def test_the_plan_of_a_command_is_valid_under_its_kill(tmp_path, monkeypatch) ->
     monkeypatch.chdir(tmp_path)
     command = f"{shlex.join([sys.executable, application.__file__])} {{port}} {{data}}"
     new_api("/openapi.json", tmp_path, command=command)
+    skip_warm_up(tmp_path)
     plan = tmp_path / "plan.toml"
     plan.write_text(plan.read_text().replace('"15s"', '"4s"').replace('after = "2s"', 'after = "200ms"'))
     done = run("swarmproof", "run", "plan.toml", "-t", "10s", "-u", "4", directory=tmp_path)

@@ -1,5 +1,7 @@
 """The generated plan fits the application, and its run does not conceal failed updates."""
 
+import itertools
+import re
 import threading
 import time
 import tomllib
@@ -52,7 +54,22 @@ def test_updates_that_get_server_errors_stay_in_the_load(app, tmp_path, status, 
 def test_a_run_whose_updates_get_server_errors_is_no_pass(app, tmp_path) -> None:
     app.description, app.intercept = description(FOLDERS), lambda method, *_: method == "PATCH" and (500, {})
     new_api(app, tmp_path)
-    plan = tmp_path / "plan.toml"
-    plan.write_text(plan.read_text().partition("[thresholds]")[0])
     done = run_briefly(tmp_path, "-t", "3s")
     assert done.returncode in (1, 2), done.stdout + done.stderr
+
+
+def test_the_plan_has_a_ramp_and_a_warm_up_but_no_limit(app, tmp_path) -> None:
+    app.description = description(FOLDERS)
+    new_api(app, tmp_path)
+    plan = tomllib.loads((tmp_path / "plan.toml").read_text())
+    assert ({"spawn_rate", "warm_up"} <= plan["load"].keys(), plan["thresholds"]) == (True, {})
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("method", "every"), [("POST", 1), ("GET", 1), ("PATCH", 1), ("DELETE", 1), ("PATCH", 10)])
+def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path, method, every) -> None:
+    app.description, count = description(FOLDERS), itertools.count()
+    new_api(app, tmp_path)
+    app.intercept = lambda sent, *_: sent == method and next(count) % every == 0 and (500, {})
+    done = run_briefly(tmp_path, "-t", "3s")
+    assert done.returncode in (1, 2) if every == 1 else re.search(r"VALID +but .* failed", done.stdout), done.stdout

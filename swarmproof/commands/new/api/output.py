@@ -1,0 +1,128 @@
+"""The lines that `swarmproof new api` prints. What they leave out for a large API is in the locustfile."""
+
+import shlex
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from swarmproof.commands.new.api.candidates import Candidate
+from swarmproof.commands.new.api.discovery import LIST
+from swarmproof.commands.new.api.pacing import WRITERS, Measured, Pace
+from swarmproof.commands.new.api.recipe import Found, Refused
+from swarmproof.commands.new.api.skips import Skip
+from swarmproof.judge.verdict import plural
+
+#: With more resources, each gets less room.
+FEW: Final = 10
+#: The failures that are shown with their request and reply.
+_MAX_EXCHANGES: Final = 5
+_MAX_NAMED: Final = 3
+_INDENT: Final = " " * 12
+
+
+def skips_of(candidates: Iterable[Candidate]) -> list[tuple[str, Skip]]:
+    """Return each skipped resource and update. Those that an option adds, and that offer most, come first."""
+    ranked = sorted(candidates, key=lambda candidate: (not candidate.can_delete, -len(candidate.covers)))
+    found = [(candidate.item, candidate.skipped) for candidate in ranked if candidate.skipped]
+    found += [(f"updates of {item.item}", item.update_skipped) for item in ranked if item.update_skipped]
+    return sorted(found, key=lambda pair: not remedies(pair[1]))
+
+
+def remedies(skip: Skip) -> list[str]:
+    """Return the alternative options with which it is tried."""
+    include = f"--include {shlex.quote(skip.include)}" if skip.include else ""
+    return list(filter(None, [include, _parameters(skip.parameters)]))
+
+
+def _parameters(names: Iterable[str]) -> str:
+    return " ".join(f"--parameter {shlex.quote(f'{name}=VALUE')}" for name in dict.fromkeys(names))
+
+
+def skipped_lines(skips: Sequence[tuple[str, Skip]], others: Sequence[tuple[str, Skip]], most: int) -> Iterator[str]:
+    for what, skip in skips[:most]:
+        needs = f"; it needs {_parameters(skip.parameters)}" if skip.parameters and not skip.include else ""
+        yield f"skipped   {what}: {skip}{needs}"
+    if skips[most:]:
+        yield f"skipped   {len(skips) - most} more: {_some(skips[most:])}"
+    if others:
+        yield f"skipped   {plural(len(others), 'write')} outside any resource: {_some(others)}"
+
+
+def _some(skips: Sequence[tuple[str, Skip]]) -> str:
+    return ", ".join(what for what, _ in skips[:_MAX_NAMED]) + (", ..." if skips[_MAX_NAMED:] else "")
+
+
+def include_lines(skips: Sequence[tuple[str, Skip]], command: str) -> Iterator[str]:
+    if skips and (options := remedies(skips[0][1])):
+        yield "to try a skipped resource, for example:" if skips[1:] else "to try the skipped resource:"
+        yield from (f"  {command} {option}" for option in options)
+
+
+def endpoint_lines(tried: Sequence[Candidate], url: str, *, is_asking: bool) -> Iterator[str]:
+    is_whole = is_asking or len(tried) <= FEW
+    which = "These endpoints" if is_whole else plural(len(tried), "resource")
+    yield f"{which} of {url} will be used to create, change and delete test objects{':' if is_whole else '.'}"
+    for candidate in tried:
+        edits = filter(None, (candidate.read, *candidate.updates, candidate.delete))
+        methods = ", ".join(dict.fromkeys(declared.endpoint.method for declared in edits))
+        if is_whole or candidate.overruled:
+            yield f"  {candidate.method} {candidate.create}; {methods} {candidate.item}"
+        yield from (f"    included, although {reason}" for reason in dict.fromkeys(map(str, candidate.overruled)))
+
+
+def proved_lines(found: Found, *, is_brief: bool) -> Iterator[str]:
+    recipe, proof = found.recipe, found.proof
+    if recipe.candidate.only_parent:
+        yield f"parent    {recipe.candidate.item}: each run creates one, which cannot be deleted"
+        return
+    operations = ", ".join([*proof.operations, *([LIST] if recipe.listing else [])])
+    line = f"proved    {recipe.candidate.item}: {operations}" + (
+        f" ({', '.join(proof.fields)})" if proof.fields else ""
+    )
+    yield line + (f"; not checked: {', '.join(recipe.unchecked)}" if is_brief and recipe.unchecked else "")
+    for names, reason in _by_reason({} if is_brief else recipe.unchecked):
+        yield f"{_INDENT}not checked: {names}: {reason}"
+    for names, reason in _by_reason({name: why for name, why in found.doubts.items() if name in proof.accepted}):
+        yield f"{_INDENT}edits of {names} may be lost, and the load will send them: {reason}"
+    for names, reason in _by_reason({name: why for name, why in found.doubts.items() if name not in proof.accepted}):
+        yield f"{_INDENT}updates of {names} fail, and the load will send them: {reason}"
+
+
+def _by_reason(reasons: Mapping[str, str]) -> list[tuple[str, str]]:
+    names = defaultdict(list)
+    for name, reason in reasons.items():
+        names[reason].append(name)
+    return [(", ".join(group), reason) for reason, group in names.items()]
+
+
+def unproved_lines(results: Sequence[Found], file: Path, lines: Mapping[Candidate, int]) -> Iterator[str]:
+    """`lines` has the line of each declaration in that file."""
+    failures = [("", found.recipe.candidate, found.failure) for found in results if found.failure]
+    failures += [
+        (f"the {name} of ", found.recipe.candidate, why) for found in results for name, why in found.unused.items()
+    ]
+    shown = 0
+    for part, candidate, why in failures:
+        operations = filter(
+            None, (*candidate.creates, candidate.read, *candidate.updates, candidate.delete, candidate.listing)
+        )
+        missing = _parameters(name for declared in operations for name in declared.missing)
+        edit = f"{file}:{lines[candidate]}" + (f", or add {missing}" if missing else "")
+        if isinstance(why, Refused) and shown < _MAX_EXCHANGES:
+            shown += 1
+            yield f"unproved  {part}{candidate.item}: {why}"
+            yield f"{_INDENT}request  {why.exchange.request}"
+            yield f"{_INDENT}reply    {why.exchange.reply}"
+            yield f"{_INDENT}edit     {edit}"
+        else:
+            yield f"unproved  {part}{candidate.item}: {why}; see {edit}"
+
+
+def pace_lines(measured: Measured, pace: Pace) -> Iterator[str]:
+    if measured.overlap_failure:
+        yield f"warning: a request failed when {WRITERS} clients wrote at once: {measured.overlap_failure}"
+    start = f", and the start {measured.start_s:.1f} s" if measured.start_s else ""
+    length = f"for {pace.run_time_s} s" if pace.run_time_s else f"and a kill after {pace.fault_at_s} s"
+    users = plural(pace.users, "user")
+    yield f"a request took {measured.request_s * 1000:.0f} ms{start}; the plan has {users} {length}"

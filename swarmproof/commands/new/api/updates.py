@@ -1,0 +1,198 @@
+"""Learns which declared update works, and decides for each of its fields whether the load sends it."""
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby, islice
+from typing import Any, Final
+
+from swarmproof.commands.new.api.bodies import Refer, update_template
+from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.fields import Editable, editable_fields
+from swarmproof.commands.new.api.identifiers import Made, edit_paths
+from swarmproof.commands.new.api.operations import Declared
+from swarmproof.commands.new.api.recipe import Found, Recipe, Refused
+from swarmproof.records.histories.entry_values import MAX_FIELDS
+from swarmproof.workloads.resources.api import Exchange
+from swarmproof.workloads.resources.documents import MISSING, leaves, value_at, with_value
+from swarmproof.workloads.resources.fields import Field
+from swarmproof.workloads.resources.ids import IdSource
+from swarmproof.workloads.resources.proof import UPDATE, ResourceProof
+
+#: Of one method. Each is a whole proof.
+_MAX_TRIALS: Final = 8
+#: No other body would get another answer.
+_NOT_THE_BODY: Final = frozenset({401, 404, 405, 415, 501})
+#: How applications answer an id of the wrong kind.
+_MAY_BE_THE_ID: Final = frozenset({400, 403, 404, 422, 500})
+
+
+@dataclass(frozen=True)
+class Trial:
+    """One proof of a recipe, with its writes."""
+
+    recipe: Recipe
+    proof: ResourceProof
+    writes: Sequence[Exchange]
+
+    def last_update(self, name: str) -> Exchange | None:
+        """Return the update for which a field was dropped."""
+        evidence = self.proof.exchanges.get(name)
+        return next((write for write in reversed(self.writes) if write.transcript() == evidence), None)
+
+    @property
+    def statuses(self) -> set[int]:
+        """Those for which fields were dropped."""
+        return {exchange.status for name, exchange in self.proof.exchanges.items() if name in self.proof.dropped}
+
+    @property
+    def merit(self) -> tuple[bool, bool, bool]:
+        """All are false if the application has plainly refused the update."""
+        return bool(self.proof.fields), bool(self.proof.accepted), any(map(_is_failure, self.statuses))
+
+
+class Updates:
+    """For one resource. `prove(recipe, vet_values)` raises Unusable if the recipe cannot be sent."""
+
+    def __init__(self, description: Description, recipe: Recipe, refer: Refer) -> None:
+        self._description, self._recipe, self._refer = description, recipe, refer
+        candidate = recipe.candidate
+        self._editable = {update: editable_fields(description, candidate, update) for update in candidate.updates}
+        self._invented = {_name(item) for items in self._editable.values() for item in items if item.is_invented}
+        skipped = candidate.update_skipped
+        self._why_not = Unusable(str(skipped)) if skipped else None
+
+    def described(self) -> Recipe:
+        """Return the recipe with the likeliest update, without trying it."""
+        for update in self._editable:
+            with contextlib.suppress(Unusable):
+                endpoint = replace(update.endpoint, body=self._bodies(update)[0])
+                return self._with_fields(replace(self._recipe, update=endpoint), update)
+        return self._recipe
+
+    def learn(self, made: Made, prove: Callable[[Recipe, bool], Trial]) -> Found:
+        """Return the resource with the proof of exactly the fields that the load will send."""
+        if (trial := self._best_trial(made, prove)) is None:
+            unchecked = self._unchecked(self._editable, "its update cannot be sent") | self.described().unchecked
+            trial = prove(replace(self._recipe, unchecked=unchecked), False)
+        elif not trial.proof.fields and (name := next(filter(trial.last_update, trial.proof.dropped), None)):
+            self._why_not = Refused("no field could be edited", trial.proof.exchanges[name])
+        is_vetting = any(field.values for field in trial.recipe.fields)
+        while trial.proof.ok and ((recipe := self._without_dropped(trial)) != trial.recipe or is_vetting):
+            trial, is_vetting = prove(recipe, False), False
+        unused = {UPDATE: self._why_not} if self._why_not and not trial.recipe.fields else {}
+        return Found(trial.recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused)
+
+    def _best_trial(self, made: Made, prove: Callable[[Recipe, bool], Trial]) -> Trial | None:
+        """A PUT that works must not conceal a PATCH that fails or loses edits, so it follows only a refusal."""
+        best = None
+        for _, updates in groupby(self._editable, key=lambda update: update.endpoint.method):
+            trials = (trial for update in updates for trial in self._trials(update, made, prove))
+            for trial in islice(trials, _MAX_TRIALS):
+                if trial.proof.fields or not trial.proof.ok:
+                    return trial
+                best = trial if best is None or trial.merit > best.merit else best
+            if best and any(best.merit):
+                break
+        return best
+
+    def _trials(self, update: Declared, made: Made, prove: Callable[[Recipe, bool], Trial]) -> Iterator[Trial]:
+        try:
+            for place, (known, endpoint) in enumerate(edit_paths(self._recipe, update, made)):
+                for body in self._bodies(update):
+                    recipe = self._with_fields(replace(known, update=replace(endpoint, body=body)), update)
+                    if not recipe.fields:
+                        raise Unusable("it has no field that can be changed")
+                    trial = prove(recipe, True)
+                    if not place or trial.proof.fields:  # only a value that reads back confirms a guessed id
+                        yield trial
+                    if trial.proof.accepted:
+                        return
+                    if trial.statuses <= _NOT_THE_BODY:
+                        break
+                if not trial.statuses <= _MAY_BE_THE_ID:
+                    return
+        except Unusable as error:
+            self._why_not = self._why_not or error
+
+    def _bodies(self, update: Declared) -> list[dict[str, Any] | None]:
+        """Return what the update may need besides the edited field, as `Endpoint` takes it. The least comes first.
+
+        Many descriptions give a PATCH the schema of the create, although it needs none of its required members.
+        """
+        created, declared = self._recipe.body, update.schema["properties"]
+        if update.endpoint.is_json_patch:
+            return [None]
+        try:
+            required = update_template(self._description, self._recipe.candidate, update, self._refer)
+        except Unusable:  # the application may not insist on them
+            required = {}
+        whole = {name: value for name, value in created.items() if name in declared or not declared}
+        for path, value in leaves(required):
+            whole = with_value(whole, path, value) if value_at(whole, path) is MISSING else whole
+        whole = required | whole
+        if update.endpoint.is_whole:
+            return [None if whole == created else whole]
+        least = _without(required, {item.path for item in self._editable[update] if item.field})
+        return [least or None] + ([] if whole == least else [whole])
+
+    def _with_fields(self, recipe: Recipe, update: Declared) -> Recipe:
+        fields = [item.field for item in self._editable[update] if item.field]
+        sources = [f".{IdSource.parse(source).name}" for source in recipe.ids.values()]
+        ids = [field.name for field in fields if any(source.endswith(f".{field.name}") for source in sources)]
+        unchecked = self._unchecked(self._editable, "only another kind of update declares it")
+        unchecked |= self._unchecked([update], f"a resource can have at most {MAX_FIELDS} fields")
+        unchecked |= dict.fromkeys(ids, "it is the object's id")
+        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in ids}
+        unchecked = {name: why for name, why in unchecked.items() if name not in kept}
+        return replace(recipe, fields=tuple(kept.values()), unchecked=unchecked)
+
+    def _unchecked(self, updates: Iterable[Declared], otherwise: str) -> dict[str, str]:
+        declared = (item for update in updates for item in self._editable[update] if not item.is_invented)
+        return {_name(item): item.unsent.value if item.unsent else otherwise for item in declared}
+
+    def _without_dropped(self, trial: Trial) -> Recipe:
+        recipe, dropped = trial.recipe, trial.proof.dropped
+        gone = [field for field in recipe.fields if field.name in dropped and not self._is_suspect(trial, field)]
+        reasons = {field.name: _short(dropped[field.name], trial.last_update(field.name)) for field in gone}
+        fields = tuple(field for field in recipe.fields if field not in gone)
+        return replace(recipe if fields else self._recipe, fields=fields, unchecked={**reasons, **recipe.unchecked})
+
+    def _is_suspect(self, trial: Trial, field: Field) -> bool:
+        """Return whether a failed proof points to a defect rather than to a value that the field does not take."""
+        proof, update = trial.proof, trial.last_update(field.name)
+        if field.name in proof.moving or (field.name in self._invented and proof.fields):
+            return False
+        if field.name not in proof.accepted:
+            is_valid = value_at(trial.recipe.body, field.name) is not MISSING
+            return update is not None and _is_failure(update.status) and (is_valid or not proof.fields)
+        if not field.values:
+            return True
+        # States and flags depend on each other. A response that shows another value has not acknowledged ours.
+        return field.name in proof.ignored_by_update and not (update and _declines(update, field))
+
+
+def _declines(update: Exchange, field: Field) -> bool:
+    shown = [value for path, value in leaves(update.document) if field.may_be_at(path)]
+    return bool(shown) and value_at(update.sent, field.in_update) not in shown
+
+
+def _is_failure(status: int) -> bool:
+    return status == 429 or (status >= 500 and status != 501)
+
+
+def _name(item: Editable) -> str:
+    return item.field.name if item.field else item.path
+
+
+def _short(reason: str, update: Exchange | None) -> str:
+    """The path of a test object means nothing later, and would keep equal reasons apart."""
+    return reason.replace(f" {update.path} ", " ") if update else str(reason)
+
+
+def _without(template: Mapping[str, Any], paths: set[str], prefix: str = "") -> dict[str, Any]:
+    return {
+        name: _without(value, paths, f"{prefix}{name}.") if isinstance(value, dict) else value
+        for name, value in template.items()
+        if prefix + name not in paths
+    }
