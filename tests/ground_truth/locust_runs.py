@@ -18,7 +18,7 @@ def post(url, body=b""):
         return None
 
 
-def load(locustfile, folder, way, host, *, users, env=None):
+def load(locustfile, folder, way, host, *, users, env=None, stop=signal.SIGTERM):
     """`way` is "one", "workers" or "web". The run must end as INVALID."""
     port, web_port = map(str, free_ports(2))
     options = {
@@ -36,5 +36,5 @@ def load(locustfile, folder, way, host, *, users, env=None):
         if way == "web":
             post(f"http://127.0.0.1:{web_port}/stop")
             wait_until((folder / "runs/latest/report.html").exists, "the report", DEADLINE_S)
-        locust.signal(signal.SIGTERM)
+        locust.signal(stop)
         assert locust.wait(DEADLINE_S) == 1, locust.log_tail()

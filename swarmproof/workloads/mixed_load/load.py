@@ -15,7 +15,7 @@ from swarmproof.workloads.mixed_load.objects import Created, Objects, Reference
 from swarmproof.workloads.resources.documents import leaves
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field, as_fields
-from swarmproof.workloads.resources.resource import Resource
+from swarmproof.workloads.resources.resource import EditedResource
 from swarmproof.workloads.resources.routes import Ids, Routes, as_endpoint
 
 #: Of one user and one resource. Each of them costs a final read and a deletion.
@@ -78,7 +78,8 @@ class MixedLoad:
         objects = Objects(routes, body, parent, as_fields(fields), bool(delete), self._clean_up.existing)
         more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": lambda: body, **more}
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
-        objects.name = Resource(path, create=create, id=id, fields=fields, parent=parents, **(more | endpoints)).name
+        more |= endpoints
+        objects.name = EditedResource(path, create=create, id=id, fields=fields, parent=parents, **more).name
         self._clean_up.add(objects.name)
         self._resources.append(objects)
         return objects

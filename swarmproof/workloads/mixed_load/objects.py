@@ -1,6 +1,6 @@
 """The requests to one resource of a mixed load."""
 
-import random
+import itertools
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -68,6 +68,8 @@ class Objects:
     def __post_init__(self) -> None:
         self._shared: Created | None = None
         self._lock = RLock()
+        #: In turn, so that a short test edits each one.
+        self._edited = itertools.cycle(self.fields)
         in_body = [part for part in parts_of(self.body) if isinstance(part, Placeholder)]
         self._references = [part for part in (*in_body, *self.routes.placeholders) if isinstance(part, Reference)]
         self.routes.check_placeholders([reference.name for reference in self._references], in_body)
@@ -131,7 +133,7 @@ class Objects:
         update, current = self.routes.update, one.edits.current
         assert update is not None
         fields = {
-            random.choice(self.fields),
+            next(self._edited),
             *(field for field in self.fields if update.is_whole and field not in current),
         }
         changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}

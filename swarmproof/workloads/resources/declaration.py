@@ -32,6 +32,8 @@ class Declaration:
     unchecked: Mapping[str, str] = field(default_factory=dict)
     #: Such as "locustfile.py:12".
     source: str = ""
+    #: The script edits every field, if the test lasts long enough.
+    edits_all: bool = False
 
     @property
     def has_list(self) -> bool:

@@ -192,6 +192,8 @@ class _UpdateProver:
             Vetting(self._objects, self._objects.routes.update_by(self._methods[0]), item, text).run()
         except Unproved as error:
             raise _Dropped(str(error), error.reply) from None
+        finally:  # its effect on other objects must not be blamed on the next field
+            self._subject.saw(self._objects.get(self._subject.path))
 
     def _update(self, item: Field, value: Any, if_match: str = "") -> Exchange:
         subject, update = self._subject, self._objects.routes.update_by(self._methods[0])

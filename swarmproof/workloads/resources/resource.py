@@ -46,6 +46,8 @@ class Resource:
     Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
 
+    _edits_all = False
+
     def __init__(
         self,
         path: str,
@@ -98,7 +100,8 @@ class Resource:
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
         ledger.harmless = tuple(harmless)
         source = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
-        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *effects, reasons, source))
+        details = reasons, source, self._edits_all
+        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *effects, *details))
         watch_clients()
         mail()
 
@@ -111,6 +114,12 @@ class Resource:
 
     def __repr__(self) -> str:
         return f"Resource({self.path!r})"
+
+
+class EditedResource(Resource):
+    """That of a mixed load. An edit that the proof saw dropped counts even if the load ends before it sends one."""
+
+    _edits_all = True
 
 
 class _ResourceLedger(Ledger):

@@ -209,6 +209,11 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     proof = facts.proof
     if why := proof["unproved"].get("delete"):
         yield f"deletions of {name}: {why}"
+    if facts.plan.get("edits_all"):
+        changes = (step for step in facts.all_steps if step.kind == CHANGE and step.outcome == ACKNOWLEDGED)
+        edited = {field for step in changes for field in digests(step.values)}
+        if edited and (others := [field for field in proof["fields"] if field not in edited]):
+            yield f"updates of {', '.join(others)} in {name} under load: none was acknowledged before the load ended"
     for field in proof["ignored_by_create"]:
         yield f"the first value of {field} in {name}: a create does not store it as it is sent"
     yield from (f"in {name}, {what}" for what in sorted(facts.omissions))

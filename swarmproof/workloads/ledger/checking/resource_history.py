@@ -68,6 +68,8 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
         ledger.steps = Steps(_by_field(step, proof) for step in ledger.steps)
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
+    if plan.get("edits_all"):
+        facts.unproved_edits |= Counter(proof.get("ignored_by_update", ()))
     for note in found[notes.CLEANED]:
         facts.left_behind = list(map(str, note["paths"]))
     return facts
