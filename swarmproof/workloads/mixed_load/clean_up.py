@@ -31,7 +31,7 @@ from swarmproof.workloads.resources.declaration import RESOURCES
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces, ResourceStep
 from swarmproof.workloads.resources.proof import ResourceProof
-from swarmproof.workloads.resources.routes import Matcher, key_of
+from swarmproof.workloads.resources.routes import Matcher, Routes, key_of
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -53,6 +53,8 @@ class CleanUp:
     def __init__(self, headers: Mapping[str, str]) -> None:
         #: This process's paths that may exist, oldest first, with the names of their resources.
         self.existing: dict[str, str] = {}
+        #: By name, also of the parents that are no resources.
+        self.routes: dict[str, Routes] = {}
         self._of_workers: dict[str, dict[str, str]] = {}
         self._headers = headers
         self._names: list[str] = []
@@ -62,7 +64,8 @@ class CleanUp:
         self._run: RunDirectory | None = None
         events.init.add_listener(self._on_init)
 
-    def add(self, name: str) -> None:
+    def add(self, name: str, routes: Routes) -> None:
+        self.routes[name] = routes
         self._names.append(name)
         _CleanUpStep.by_resource[name] = self
         READERS.add(_CleanUpStep)
@@ -127,7 +130,7 @@ class CleanUp:
         """Delete the objects, and add to `reasons` why a path may remain."""
         with requests.Session() as session:
             session.headers.update(self._headers)
-            remover = _Remover(Api(session, host))
+            remover = _Remover(Api(session, host), self.routes)
             for _ in range(2):  # one that cannot be deleted may go with its parent, or once nothing refers to it
                 for path, name in tracked(_DELETING, objects):
                     if self._run and skip_clean_up_file(self._run).exists():
@@ -148,7 +151,8 @@ class CleanUp:
 
 
 class _Remover:
-    def __init__(self, api: Api) -> None:
+    def __init__(self, api: Api, routes: Mapping[str, Routes]) -> None:
+        self._routes = routes
         self._api, self._progress, self._unanswered, self._last_status = api, StallTimer(), 0, 0
 
     def remove(self, path: str, name: str) -> str:
@@ -165,12 +169,14 @@ class _Remover:
     def _delete(self, path: str, name: str) -> str:
         auditor = ResourceProofs.auditors.get(name)
         proof = (auditor and auditor.proof) or ResourceProof()
-        routes = RESOURCES[name].routes
+        routes = self._routes[name]
         read = self._send(routes.get(path))
         if read.status in GONE or (read.ok and proof.shows_absence(read)):
             return ""
         if not read.ok:
             return str(read)
+        if name not in RESOURCES:
+            return "it is a parent without a DELETE"
         if not OUR_TEXT.search(read.text):
             return "it shows no text of this test, and may be another object"
         values = routes.shown_ids(read.document) | Matcher(routes).placeholders(path)

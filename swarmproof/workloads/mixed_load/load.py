@@ -40,8 +40,10 @@ class MixedLoad:
             remember_secret(value)
             self._headers[header] = value
         self._resources: list[Objects] = []
+        self._parents: list[Objects] = []
         self._turns = itertools.count()
         self._clean_up = CleanUp(self._headers)
+        events.init.add_listener(self._on_init)
         events.test_start.add_listener(self._on_test_start)
 
     def resource(
@@ -71,8 +73,6 @@ class MixedLoad:
             if not listing.path.startswith(f"{self._prefix}/"):  # up to 0.2.0, it had to have the prefix
                 listing = more["list"] = self._prefixed(listing)
         routes = Routes(path, create, id, listing=listing, **endpoints)
-        if len(routes.scope) != (len(parent.routes.names) if parent else 0):
-            raise ValueError(f"{path}: parent= must be the resource whose path has the placeholders of create=")
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
         objects = Objects(routes, body, parent, as_fields(fields), bool(delete), self._clean_up.existing)
@@ -80,8 +80,27 @@ class MixedLoad:
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
         more |= endpoints
         objects.name = EditedResource(path, create=create, id=id, fields=fields, parent=parents, **more).name
-        self._clean_up.add(objects.name)
+        self._clean_up.add(objects.name, routes)
         self._resources.append(objects)
+        return objects
+
+    def parent(
+        self,
+        path: str,
+        *,
+        create: str | Endpoint,
+        body: dict[str, Any],
+        id: Ids = "id",
+        parent: Objects | None = None,
+        read: str | Endpoint = "GET",
+        list: str | Endpoint | None = None,
+    ) -> Objects:
+        """Declare a parent that cannot be deleted. Each process creates one, which is not checked and remains."""
+        create, read = self._prefixed(as_endpoint("create", create)), self._prefixed(as_endpoint("read", read, path))
+        listing = self._prefixed(as_endpoint("list", list)) if list else None
+        routes = Routes(self._prefix + path, create, id, read=read, listing=listing)
+        self._parents.append(objects := Objects(routes, body, parent, (), False, self._clean_up.existing, name=path))
+        self._clean_up.routes[objects.name] = routes
         return objects
 
     def _prefixed(self, endpoint: Endpoint) -> Endpoint:
@@ -90,8 +109,12 @@ class MixedLoad:
     def _log_in(self, client: Any) -> None:
         client.headers.update(self._headers)
 
+    def _on_init(self, environment: Any, **_: Any) -> None:
+        if not self._resources and any(getattr(user, "api", None) is self for user in environment.user_classes):
+            raise SystemExit("there is nothing to test; declare or enable a resource in the locustfile")
+
     def _on_test_start(self, **_: Any) -> None:
-        for objects in self._resources:
+        for objects in (*self._resources, *self._parents):
             objects.forget_shared()
 
 

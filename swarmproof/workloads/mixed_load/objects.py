@@ -66,6 +66,9 @@ class Objects:
     name: str = ""
 
     def __post_init__(self) -> None:
+        if len(self.routes.scope) != (len(self.parent.routes.names) if self.parent else 0):
+            path = self.routes.item
+            raise ValueError(f"{path}: parent= must be the resource whose path has the placeholders of create=")
         self._shared: Created | None = None
         self._lock = RLock()
         #: In turn, so that a short test edits each one.

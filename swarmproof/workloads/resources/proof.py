@@ -108,9 +108,7 @@ class ResourceProof:
         return self.omitted.get(name) if shown is MISSING else shown
 
 
-def prove_resource(
-    objects: Objects, fields: Sequence[str | Field], update: str | None = None, *, vet_values: bool = False
-) -> ResourceProof:
+def prove_resource(objects: Objects, fields: Sequence[str | Field], *, vet_values: bool = False) -> ResourceProof:
     """Prove one resource with about 13 requests, and two for each field or value. Raises only what `example` raises.
 
     `vet_values`: nobody has declared that the `values` of the fields are harmless.
@@ -119,10 +117,7 @@ def prove_resource(
     try:
         control, subject = objects.create(), objects.create()
         result.operations += [CREATE, READ]
-        prover = _UpdateProver(objects, result, subject, as_fields(fields))
-        if update:
-            prover._methods = [update]
-        prover.prove(control, vet_values=vet_values)
+        _UpdateProver(objects, result, subject, as_fields(fields)).prove(control, vet_values=vet_values)
         _DeleteProver(objects, result).prove(subject, control)
     except Unproved as error:
         result.failure, result.failure_status = error.args[0], error.reply.status

@@ -144,9 +144,6 @@ class Routes:
     def shows_other(self, document: Any, values: Mapping[str, Any]) -> bool:
         return any(str(shown) != str(values[name]) for name, shown in self.shown_ids(document).items())
 
-    def assigned_in(self, reply: Any) -> dict[str, Any] | None:
-        return self.identify(None, reply, {})
-
 
 def as_endpoint(argument: str, given: Any, default_path: str = "") -> Endpoint:
     """Validate an argument of `Resource`. Raises ValueError."""

@@ -1,7 +1,8 @@
 """Notes in several styles of API, at /STYLE-DEFECT. Each style refuses a request that is not in its form.
 
 The defects: `lossy` loses, rewinds and copies one object each when all users are done, and `racy` writes back whole
-rows. `drops` ignores every edit of `body`, and `flaky` those of the load. POST /_truth returns what happened.
+rows. `drops` ignores every edit of `body`, and `flaky` those of the load. `forgets` drops every third create,
+and the list of `unsteady` fails during the load. POST /_truth returns what happened.
 """
 
 import itertools
@@ -24,6 +25,7 @@ LOCK = threading.Lock()
 TABLES = defaultdict(dict)
 DAMAGE = defaultdict(Counter)
 REFUSED = Counter()
+FORGETS = itertools.cycle((False, False, True))
 NUMBERS, KEYS, DONE = itertools.count(1), set(), []
 
 
@@ -40,6 +42,9 @@ class Note:
     def __init__(self, values, is_of_load, key=None):
         self.key, self.uuid, self.is_of_load = key or str(next(NUMBERS)), str(uuid.uuid4()), is_of_load
         self.values, self.first, self.asked, self.edits = dict(values), dict(values), dict(values), []
+
+    def new_titles(self):
+        return sum(edit.get("title") not in (None, self.first["title"]) for edit in self.edits)
 
     def row(self, style):
         values = {"title": None, "body": None, "done": False} | self.values
@@ -68,14 +73,12 @@ def damage(name, table):
     for note in notes if name.endswith("flaky") else ():
         DAMAGE[name]["lost_edits"] += note.asked != note.values
     if name.endswith("lossy"):
-        edited = [note for note in notes if note.values["title"] != note.first["title"]][:1]
-        lost, copied = [note for note in notes if note not in edited][:2]
+        lost, copied, *_, rewound = sorted(notes, key=Note.new_titles)
         del table[lost.key]
         copy = Note(copied.first, False)
         table[copy.key] = copy
-        for note in edited:
-            note.values["title"] = note.first["title"]
-        DAMAGE[name].update(lost=1, duplicated=1, lost_edits=len(edited))
+        rewound.values["title"] = rewound.first["title"]
+        DAMAGE[name].update(lost=1, duplicated=1, lost_edits=rewound.new_titles())
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -162,14 +165,9 @@ class Handler(BaseHTTPRequestHandler):
             require(self.headers["Idempotency-Key"] not in {None, *KEYS})
             KEYS.add(self.headers["Idempotency-Key"])
             self.added["Location"] = f"/outer/{self.name}/{note.key}?version=2"
-        if not (self.defect == "forgets" and note.is_of_load and self.is_third("creates")):
+        if not (self.defect == "forgets" and note.is_of_load and next(FORGETS)):
             self.table[note.key] = note
         return 201, None if self.style in ("location", "listed", "put") else self.shown(note)
-
-    def is_third(self, what):
-        counts = DAMAGE[f"{what} of {self.name}"]
-        counts[what] += 1
-        return counts[what] % 3 == 0
 
     def update(self, note, changes):
         others = [other for other in self.table.values() if other is not note]
@@ -194,7 +192,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def page(self):
         style, query = self.style, self.query
-        require(not (self.defect == "unsteady" and "from" not in query and not DONE and "X-Load" in self.headers), 503)
+        require(not (self.defect == "unsteady" and not DONE and "X-Load" in self.headers), 503)
         rows = [note.row(style) for note in self.table.values()]
         start = int(query.get("from", (int(query.get("page", 1)) - 1) * PAGE))
         part, following = rows[start : start + PAGE], start + PAGE if rows[start + PAGE :] else None

@@ -6,13 +6,15 @@ from pathlib import Path
 import gevent
 
 from swarmproof import Resource
-from swarmproof.workloads.mixed_load import MixedLoad, MixedLoadUser
+from swarmproof.workloads.mixed_load import TEXT, MixedLoad, MixedLoadUser
 from tests.ground_truth.resources.styles import LAPS, NAMES, RACED, SECRET, USERS, arguments
 
 api = MixedLoad("/api")
 raced = {f"{style}-{defect}" for style in (*RACED, "named", "alias") for defect in ("healthy", "racy")}
 for name in NAMES:
     api.resource(**arguments(name), races=name in raced, unchecked={"due": "it is a date"})
+tenants = api.parent("/tenants/{id}", create="POST /tenants", body={"title": TEXT})
+api.resource(**arguments("child") | {"body": {"title": TEXT, "tenant": tenants.ref()}}, races=False)
 
 BY_HAND = [
     Resource(f"/{name}/{{id}}", create=f"POST /{name}", id="data.id", fields=["title"], list=f"/{name}", races=False)
@@ -32,7 +34,7 @@ class Author(MixedLoadUser):
             for _ in range(2):
                 self.client.patch(path := f"/{notes.name}/{created['data']['id']}", json={"title": notes.text()})
                 self.client.get(path)
-        for _ in range(LAPS * len(NAMES)):
+        for _ in range(LAPS * (len(NAMES) + 1)):
             self.take_turn()
         self.client.post(f"/_done?users={USERS}")
         Path(f"done-{uuid.uuid4()}").touch()

@@ -141,6 +141,11 @@ def test_objects_that_the_list_did_not_show_at_once_are_found_and_removed_later(
     assert (ledger(outcome, "listed-unsteady")["verdict"], outcome[1]["rows"]["listed-unsteady"]) == ("valid", 0)
 
 
+def test_a_parent_without_a_delete_is_created_once_in_each_process(outcome):
+    assert ledger(outcome, "child")["verdict"] == "valid"
+    assert 1 <= outcome[1]["rows"]["tenants"] <= 1 + USERS
+
+
 def test_what_was_not_checked_is_named(outcome):
     check = ledger(outcome, "paged-healthy")
     assert (check["verdict"], check["evidence"]["unlisted"] > 0) == ("valid", True)
@@ -153,5 +158,5 @@ def test_a_failed_proof_has_its_exchange_and_the_line_to_edit(outcome):
     file, line = failure["source"].split(":")
     assert (HERE / file).read_text().splitlines()[int(line) - 1].startswith("wrong = ")
     assert (check["verdict"], failure["status"], failure["request"].split()[0]) == ("unknown", 201, "POST")
-    assert f'id="data.id" ({failure["source"]})' in check["next_step"]
+    assert f'id="data.id" ({failure["source"]})' in check["reason"]
     assert SECRET not in json.dumps(outcome[0])
