@@ -112,9 +112,6 @@ class Api:
         self.session, self.base_url = session, base_url.rstrip("/")
         self.requests = 0
 
-    def send(self, method: str, path: str, body: Any = None) -> Exchange:
-        return self.exchange(Request(method, path, body))
-
     def exchange(self, request: Request) -> Exchange:
         self.requests += 1
         url, call_ns = self.base_url + request.url, time.monotonic_ns()

@@ -99,9 +99,6 @@ class Routes:
         """Return the declared update, or else a plain one with that method."""
         return self.update or Endpoint(f"{method} {self.item}")
 
-    def create_path(self, values: Mapping[str, Any]) -> str:
-        return filled_path(self.create.path, values)
-
     def item_path(self, values: Mapping[str, Any]) -> str:
         return filled_path(self.item, values)
 
