@@ -189,7 +189,7 @@ class KubernetesTable(TargetTableBase):
         for secret in self.definition.pull_secrets:
             preflight.require(self.definition, "swarmproof-new", [Permission("create", "secrets")])
             secret.read(self.definition.cluster)
-            lines.append(f"  will copy the pull Secret {secret} into it")
+            lines.append(f"  will copy the registry login {secret} into it")
         if self._unused_hooks:
             lines.append(
                 f"  will leave out the hooks that `helm install` does not run: {', '.join(self._unused_hooks)}"

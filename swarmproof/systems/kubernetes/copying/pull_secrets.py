@@ -32,7 +32,7 @@ class PullSecret(NamedTuple):
         except TargetError as error:
             raise TargetError(f"pull_with: cannot read {self}: {error}") from error
         if body is None:
-            raise TargetError(f"pull_with: the namespace {self.namespace} has no Secret {self.name}")
+            raise TargetError(f"pull_with: the namespace {self.namespace} has no Secret/{self.name}")
         if (key := _KEYS.get(body["type"])) is None:
             raise TargetError(f"pull_with: {self} has the type {body['type']}, and only registry logins are copied")
         _hide_credentials(body["data"][key])
@@ -50,7 +50,7 @@ def parse_pull_secrets(references: str | Sequence[str], objects: Sequence[Object
         if name in secrets:
             raise ValueError(f"pull_with: two are called {name}, and a copy keeps its name")
         if any(body["kind"] == "Secret" and body["metadata"]["name"] == name for body in objects):
-            raise ValueError(f'pull_with: the manifests also have a Secret {name}; add "Secret/{name}" to `exclude`')
+            raise ValueError(f"pull_with: the manifests also have Secret/{name}; add that to `exclude`")
         secrets[name] = PullSecret(namespace, name)
     return list(secrets.values())
 

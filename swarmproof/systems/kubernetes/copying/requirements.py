@@ -61,13 +61,13 @@ def warnings(definition: Definition) -> Iterator[str]:
         users = name_some(titles, _SHOWN)
         if needed.is_for_pull:
             yield (
-                f"the manifests lack the pull Secret {needed.name} of {users}; "
+                f"the manifests lack Secret/{needed.name}, the registry login of {users}; "
                 f"to copy it from the cluster, add NAMESPACE/{needed.name} to `pull_with`"
             )
         else:
             part = f"the key {needed.key} of " if needed.key else ""
             yield (
-                f"the manifests lack {part}the {needed.kind} {needed.name}, without which {users} cannot start; "
+                f"the manifests lack {part}{needed.kind}/{needed.name}, without which {users} cannot start; "
                 "add it to `manifests`, unless a Job or the cluster creates it"
             )
 
