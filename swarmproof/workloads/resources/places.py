@@ -30,11 +30,10 @@ class Places:
             return known
         named = [path for path, _ in members(document) if field.may_be_at(path)]
         if near := [path for path in named if self._is_at_home(field, path)]:
-            best = max(self._rank(field, path) for path in near)
-            return _only(path for path in near if self._rank(field, path) == best)
+            return self._best(field, near)
         return (
             self._showing(field, self._first, value_at(self._created, field.name))
-            or _only(path for path in named if value_at(self._first, path) is not MISSING)
+            or self._best(field, [path for path in named if value_at(self._first, path) is not MISSING])
             or _only(path for path in named if path == field.name)
         )
 
@@ -65,9 +64,13 @@ class Places:
         inner = [_parent(path.removeprefix(home)) for home in self._homes if path.startswith(home)]
         return any(parent.endswith(f".{nesting}") for parent in parents for nesting in inner)
 
-    def _rank(self, field: Field, path: str) -> tuple[int, int, bool]:
+    def _best(self, field: Field, paths: Sequence[str]) -> str:
+        ranks = {path: self._rank(field, path) for path in paths}
+        return _only(path for path, rank in ranks.items() if rank == max(ranks.values()))
+
+    def _rank(self, field: Field, path: str) -> tuple[int, int, bool, int]:
         beside_id = _shared(self._id, path.split("."))
-        return beside_id, _shared_ending(field.name, path), f".{path}".endswith(f".{field.name}")
+        return beside_id, _shared_ending(field.name, path), f".{path}".endswith(f".{field.name}"), -path.count(".")
 
 
 def places_of(value: Any, document: Any) -> list[str]:

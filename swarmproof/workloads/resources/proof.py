@@ -182,9 +182,9 @@ class _UpdateProver:
             self._result.exchanges[item.name] = error.reply.transcript()
 
     def _vet(self, item: Field) -> None:
-        text = next((other for other in self._kept() if not other.values), None)
+        proved = [other for other in self._kept() if other.name in self._result.accepted]
         try:
-            Vetting(self._objects, self._objects.routes.update_by(self._methods[0]), item, text).run()
+            Vetting(self._objects, self._objects.routes.update_by(self._methods[0]), item, proved).run()
         except Unproved as error:
             raise _Dropped(str(error), error.reply) from None
         finally:  # its effect on other objects must not be blamed on the next field

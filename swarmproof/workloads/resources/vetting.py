@@ -3,6 +3,7 @@
 Unlike free text, a flag, a state or a position often has a meaning, which a check would take for a loss.
 """
 
+from collections.abc import Sequence
 from typing import Any
 
 from swarmproof.workloads.resources.api import Exchange, Unproved
@@ -14,10 +15,12 @@ from swarmproof.workloads.resources.places import Places
 
 
 class Vetting:
-    """`text` is a proved field of free text, if there is one."""
+    """`proved` has the fields that are already known to read back."""
 
-    def __init__(self, objects: Objects, update: Endpoint, field: Field, text: Field | None) -> None:
-        self._objects, self._update, self._field, self._text = objects, update, field, text
+    def __init__(self, objects: Objects, update: Endpoint, field: Field, proved: Sequence[Field]) -> None:
+        self._objects, self._update, self._field = objects, update, field
+        self._text = next((other for other in proved if not other.values), None)
+        self._others = [other for other in proved if other.values]
         self._spares = [subject := objects.create()]
         self._places = Places(subject.edits.created, subject.read.document, objects.routes.id_paths)
         self._original = self._shown(subject.read)
@@ -31,6 +34,8 @@ class Vetting:
             differs = any(read not in (sent, MISSING) for sent, read in zip(values, shown, strict=True))
             if differs and len(set(map(repr, shown))) == len(values):
                 raise Unproved("it is stored in another form", subject.read)
+            for place in (0, -1) if self._others else ():
+                self._combine(subject, {other: other.values[place] for other in self._others})
         finally:
             for spare in self._spares:
                 self._remove(spare)
@@ -54,6 +59,14 @@ class Vetting:
         if (read := objects.get(other.path)).status == 200 and self._shown(read) not in (shown, MISSING):
             raise Unproved("a deletion changes it", read)
         return shown
+
+    def _combine(self, subject: Object, others: dict[Field, Any]) -> None:
+        """One field may limit another, as a minimum does a maximum."""
+        for value in self._field.values:
+            changes = others | {self._field: value}
+            if not (reply := self._objects.send(subject.edits.request(self._update, changes))).ok:
+                raise Unproved("its values depend on another field", reply)
+            subject.edits.current.update(changes)
 
     def _set(self, spare: Object, value: Any, otherwise: str) -> None:
         if not (reply := self._objects.send(spare.edits.request(self._update, {self._field: value}))).ok:

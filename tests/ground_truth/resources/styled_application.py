@@ -54,6 +54,12 @@ class Note:
             "named": {"id": self.uuid, "name": self.key, "metadata": self.values},
             "renamed": {"id": self.key, "heading": values["title"], "text": values["body"], "done": values["done"]},
             "sparse": sparse,
+            "grouped": {
+                "id": self.key,
+                "title": values["title"],
+                "more": values,
+                "old": {"more": values | {"body": ""}},
+            },
             "history": sparse | {"latest": self.asked, "revisions": self.edits[-1:]},
         }.get(style, {"id": self.key, **values})
 
@@ -174,6 +180,7 @@ class Handler(BaseHTTPRequestHandler):
         require(not note.values.get("locked") or "locked" in changes, 423)
         require(not (note.values.get("stage") == "sent" and changes.get("stage") == "draft"), 409)
         require(all(other.values.get("seat", "") != changes.get("seat") for other in others), 409)
+        require((note.values | changes).get("size", 0) <= (note.values | changes).get("limit", 9), 422)
         for other in others if changes.get("default") else ():
             other.values["default"] = False
         if "price" in changes:

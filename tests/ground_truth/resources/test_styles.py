@@ -65,6 +65,11 @@ def test_a_dropped_edit_is_noticed_wherever_its_value_comes_back(host, style):
     assert (proof.fields, proof.ignored_by_update, proof.exchanges["body"].status) == (["title"], ["body"], 200)
 
 
+def test_the_outermost_member_with_the_name_is_the_field(host):
+    with objects_of(host, "grouped") as objects:
+        assert prove_resource(objects, ["title", "body"]).places == {"title": "title", "body": "more.body"}
+
+
 def test_a_declared_place_is_used(host):
     with objects_of(host, "history-drops") as objects:
         assert prove_resource(objects, [Field("body", read="data.latest.body")]).places == {"body": "data.latest.body"}
@@ -73,7 +78,7 @@ def test_a_declared_place_is_used(host):
 @pytest.mark.further
 def test_values_with_a_meaning_are_not_checked_and_not_suspected(host):
     flags = dict.fromkeys(("done", "ignored", "hidden", "locked", "protected", "default"), (True, False))
-    values = flags | {"size": (2, 3), "seat": (2, 3), "price": (2, 3), "stage": ("draft", "sent")}
+    values = flags | {"size": (2, 3), "limit": (2, 3), "seat": (2, 3), "price": (2, 3), "stage": ("draft", "sent")}
     fields = ["title", *(Field(name, values=given) for name, given in values.items())]
     with objects_of(host, "plain") as objects:
         proof = prove_resource(objects, fields, vet_values=True)

@@ -205,6 +205,21 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
     return weigh(replace(check, findings=(Finding(DATA, DUPLICATES, name, INVALID, f"{name}: {text}"),)))
 
 
+def _unchecked_duplicates(name: str, facts: ResourceFacts) -> str:
+    shown, present = facts.listing.get("shown", 0), facts.listing.get("present", 0)
+    if not facts.plan.get("has_list"):
+        why = "pass list="
+    elif not facts.has_unique_creates:
+        why = "no create sent a unique text in a checked field"
+    elif shown < present:
+        why = f"its list shows the texts of only {grouped(shown)} of {plural(present, 'object')}; check pages="
+    elif facts.listing.get("strangers") and _may_have_copied(facts):
+        why = "requests that are not checked may have copied objects"
+    else:
+        return f"duplicates in {name} that its list does not show, or that have no value from text()"
+    return f"duplicates in {name}: {why}"
+
+
 def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     proof = facts.proof
     if why := proof["unproved"].get("delete"):
@@ -220,15 +235,7 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     yield from (f"in {name}, the effect of {what}" for what in sorted(facts.excuses)[:_MAX_REASONS])
     if facts.foreign_edits:
         yield f"{plural(facts.foreign_edits, 'edit')} of objects in {name} that this test is not known to have created"
-    if (shown := facts.listing.get("shown", 0)) < (present := facts.listing.get("present", 0)):
-        part = f"{grouped(shown)} of the test's {plural(present, 'object')}"
-        yield f"duplicates in {name}: its list shows only {part} with a value from text(); if it has pages, pass pages="
-    elif facts.listing.get("strangers") and _may_have_copied(facts):
-        yield f"duplicates in {name}: requests that are not checked may have copied objects"
-    elif facts.plan.get("has_list"):
-        yield f"duplicates in {name} that its list does not show, or that have no value from text()"
-    else:
-        yield f"duplicates in {name}: pass list="
+    yield _unchecked_duplicates(name, facts)
     if len(proof["fields"]) > 1:
         yield f"whether an update of several fields of {name} is atomic"
     if not facts.plan.get("races"):

@@ -9,7 +9,7 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.entry_values import fields_of, token_of
+from swarmproof.records.histories.entry_values import fields_of, label_of, token_of, tokens_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
@@ -17,6 +17,7 @@ from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, adv
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step, Steps
+from swarmproof.workloads.resources.documents import is_token
 
 _MISREAD: Final = "it was absent or differed in its last read before the script removed it"
 _ALL_EDITS: Final = "edits and deletions"
@@ -46,6 +47,8 @@ class ResourceFacts:
     #: For each DELETE that would succeed without its object too, the time since the read just before it, if any.
     blind_deletions: list[tuple[int, int] | None] = field(default_factory=list)
     foreign_edits: int = 0
+    #: Some create has sent a unique text in a checked field, by which a duplicate would be recognized.
+    has_unique_creates: bool = False
     #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
     unproved_edits: Counter[str] = field(default_factory=Counter)
     #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
@@ -68,6 +71,8 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
         ledger.steps = Steps(_by_field(step, proof) for step in ledger.steps)
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
+    sent = (token for values in ledger.writes.field_values.values() for token in tokens_of(values))
+    facts.has_unique_creates = any(is_token(label_of(token).strip("'")) for token in sent)
     if plan.get("edits_all"):
         facts.unproved_edits |= Counter(proof.get("ignored_by_update", ()))
     for note in found[notes.CLEANED]:
