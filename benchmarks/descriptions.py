@@ -52,7 +52,7 @@ def read(name: str, data: bytes) -> tuple[int, int]:
         if not one.skipped:
             with contextlib.suppress(Unusable):
                 bodies += bool(BodyBuilder(description, one.creates[0].schema, lambda _: None).template())
-            for update in one.updates:
+            for update in one.updates[:1]:
                 editable_fields(description, one, update)
     other_writes(description, candidates)
     return len(candidates), bodies

@@ -12,7 +12,7 @@ from typing import Final
 from swarmproof.commands.new.api import values
 from swarmproof.commands.new.api.description import Description, Unusable, members, text
 from swarmproof.commands.new.api.operations import Declared, OperationReader, parameters_of
-from swarmproof.commands.new.api.paths import Paths, Route, named, named_like, shape_of, with_values
+from swarmproof.commands.new.api.paths import Paths, Route, named, named_like, paths_of, shape_of, with_values
 from swarmproof.commands.new.api.refusals import noun, why_operation_is_refused, why_path_is_refused, words
 from swarmproof.commands.new.api.skips import Skip, SkipKind
 from swarmproof.commands.new.protocol import NewFilesError
@@ -94,7 +94,7 @@ def find_candidates(
 
     Errors: NewFilesError, for an option that names nothing in the description.
     """
-    paths, given = Paths(description), parameters or {}
+    paths, given = paths_of(description), parameters or {}
     reader = OperationReader(description, given, headers)
     drafts = [_Draft(description, paths, reader, given, pair) for pair in paths.pairs()]
     # Of two paths to the same objects, the first that is proved is used: preferably one that can update them.
@@ -117,7 +117,7 @@ def find_candidates(
 
 def other_writes(description: Description, candidates: Sequence[Candidate]) -> list[tuple[str, Skip]]:
     """Return each POST, PUT and PATCH that belongs to no candidate, as a method and a path, with the reason."""
-    paths, covered = Paths(description), {operation for one in candidates for operation in one.covers}
+    paths, covered = paths_of(description), {operation for one in candidates for operation in one.covers}
     found = [
         (f"{method} {text(path)}".strip(), Skip(SkipKind.UNSUPPORTED, reason))
         for (path, method), reason in paths.unusable.items()
@@ -302,18 +302,21 @@ class _Draft:
     def decide(self, skip: Sequence[str], *, is_included: bool, is_needed: bool, is_late: bool) -> None:
         """Its parent is already decided."""
         one = self.candidate
+        if is_late and not is_needed and not is_included:
+            one.skipped = Skip(
+                SkipKind.TOO_MANY, f"only {MAX_TRIED} resources are tried; choose with --skip or --include"
+            )
+            return
         if obstacle := self.obstacle(skip):
             one.skipped = obstacle
             return
-        cautions = [Skip(SkipKind.TOO_MANY, f"only {MAX_TRIED} resources are tried")] if is_late else []
-        if is_needed or not is_late:
-            cautions += self._cautions()
+        cautions = list(self._cautions())
         inherited = self._parent_skip(one.parent.skipped) if one.parent and one.parent.skipped else None
         if is_needed:
             one.overruled, one.only_parent = cautions, not is_included and not self._is_removable()
         elif why := next(iter(cautions), inherited):
             names = inherited.parameters if inherited else tuple(one.scope)
-            helps = names and not is_late and not any(self._cautions(len(names)))
+            helps = names and not any(self._cautions(len(names)))
             one.skipped = replace(why, include=one.item, parameters=names if helps else ())
             return
         if not one.only_parent:

@@ -114,7 +114,7 @@ class Description:
     def prefix(self) -> str:
         """What the paths of the resources' servers have in common. Their hosts are never used."""
         collections = {path.rpartition("/{")[0] for path in self.paths}
-        found = set()
+        found: set[str] = set()
         for path in self.paths:
             if "{" in path.rstrip("/").rpartition("/")[2] or path.rstrip("/") in collections:
                 with contextlib.suppress(Unusable):
@@ -196,7 +196,7 @@ class Description:
             if all(part is not other for _, other in parts):
                 parts.append((mapping(given), part))
                 choices = [sequence(part.get("oneOf")), sequence(part.get("anyOf"))]
-                if not any(choices):
+                if "discriminator" in part and not any(choices) and len(_names(parts)) <= 1:  # not through a subtype
                     links = [text(link) for _, link in members(mapping(part.get("discriminator")).get("mapping"))]
                     document = text(mapping(given).get("$ref")).partition("#")[0]
                     choices = [[{"$ref": document + link} for link in links if link.startswith("#/")]]
@@ -269,5 +269,5 @@ def _tag_value(discriminator: Node, parts: list[tuple[Node, Node]], declared: No
     subtypes_first = sorted(names, key=lambda name: bool({"discriminator", "oneOf", "anyOf"} & names[name].keys()))
     mapped = {text(link).rpartition("/")[2]: value for value, link in reversed(members(discriminator.get("mapping")))}
     if values := [mapped[name] for name in subtypes_first if name in mapped]:
-        return values[0]
+        return str(values[0])
     return "" if {"enum", "const", "allOf", "default"} & declared.keys() else next(iter(subtypes_first), "")

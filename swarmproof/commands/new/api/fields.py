@@ -18,6 +18,9 @@ _MAX_DEPTH: Final = 4
 _MAX_MEMBERS: Final = 300
 #: For objects that take any member. A race needs two.
 _INVENTED: Final = ("note", "remark")
+#: A flag that only one object can have, and a place among the others.
+_EXCLUSIVE: Final = frozenset({"default", "primary", "current", "main", "latest", "preferred", "selected"})
+_PLACES: Final = frozenset({"position", "pos", "order", "ordering", "sort", "sorting", "rank", "index", "sequence"})
 #: These only decide the order. Names come after them, because a new one may move the object.
 _PROSE: Final = ("description", "body", "comment", "note", "content", "text", "summary", "remark", "value", "title")
 
@@ -25,6 +28,7 @@ _PROSE: Final = ("description", "body", "comment", "note", "content", "text", "s
 class Unsent(Enum):
     SIDE_EFFECT = "it may hold an address, a command, a password or a permission, which are never sent"
     IDENTIFIER = "it may identify this object or another"
+    AFFECTS_OTHERS = "it may reorder other objects, or take a flag from them"
     WRITE_ONLY = "it is write-only"
     LIST = "it is a list"
     NO_VALUES = "no two valid values are known"
@@ -58,10 +62,16 @@ def editable_fields(description: Description, candidate: Candidate, update: Decl
     found = {one.path: one for one in _Walk(description).members(update.schema)}
     for other in candidate.updates:
         if other is not update and other.endpoint == update.endpoint:
-            for one in _Walk(description).members(other.schema):
+            own = update.schema["properties"]
+            different = {
+                name: given for name, given in other.schema["properties"].items() if own.get(name) is not given
+            }
+            for one in _Walk(description).members(other.schema | {"properties": different}):
                 if not one.is_invented:
                     found.setdefault(one.path, _Member(one.path, Unsent.OTHER_BRANCH))
-    created = {one.path for create in candidate.creates[:1] for one in _Walk(description).members(create.schema)}
+    created: set[str] = set()
+    if any("new" in words(path) for path in found):
+        created = {one.path for one in _Walk(description).members(candidate.creates[0].schema)}
     only_created = {tuple(words(path)): path for path in sorted(created - found.keys())}
     result = []
     for path, given, is_invented in sorted(found.values(), key=_rank):
@@ -196,7 +206,9 @@ def _refused(found: list[_Member], why: Unsent) -> list[_Member]:
 
 
 def _values(branches: list[Node], name: str) -> tuple[Any, ...] | Unsent:
-    schema = branches[0]
+    schema, said = branches[0], set(words(name))
+    if (schema["type"] == "boolean" and said & _EXCLUSIVE) or (values.is_numeric(schema) and said & _PLACES):
+        return Unsent.AFFECTS_OTHERS
     if values.is_listed(schema):
         found = [one for branch in branches for one in values.listed(branch) if not values.is_blank(one)]
     elif schema["type"] == "boolean":

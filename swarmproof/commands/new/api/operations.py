@@ -232,7 +232,7 @@ class OperationReader:
 
     def _is_list_of_steps(self, given: Any) -> bool:
         schema = self._description.schema(given)
-        return {"op", "path"} <= self._description.schema(schema.get("items"))["properties"].keys()
+        return {"op", "path"}.issubset(self._description.schema(schema.get("items"))["properties"])
 
     def _as_document(self, schema: Node, endpoint: Endpoint) -> Node:
         """Add what JSON:API requires, which its descriptions often leave unsaid."""

@@ -28,9 +28,9 @@ _MERGE_KEY: Final = re.compile(r"<<(?<![^\s{,]<<)(?=\s*[:,}]|\s*$|\s+#)", re.MUL
 _MERGE_TAG: Final = re.compile(r"merge(?:(?<=!!merge)|(?<=:merge)>)")
 _MARK: Final = "x-swarmproof-scalar"
 _BEFORE_AMBIGUOUS: Final = re.compile(
-    r"""[-:?,\[{\n] (?:(?<![-:?])|(?=[ \t])) [ \t]*+ (?:&[\w-]++[ ]++)?+
+    r"""[-:?,\[{\n] (?:(?<![-:?])|(?=[ \t])) [ \t]*+ (?>&[\w-]++[ ]++)?+
     (?=[-+.=0-9yYnNoO])
-    (?! -?(?:0|[1-9][0-9]*+)(?:\.[0-9]++)?+ :?[\s,\]}] )  # ordinary numbers
+    (?! -?(?:0|[1-9][0-9]*+)(?>\.[0-9]++)*+ :?[\s,\]}] )  # ordinary numbers and versions
     (?= [0-9]{4}-[0-9][0-9]?-[0-9]
       | (?: (?i:yes|no|on|off) | = | [-+]?\.?[0-9](?>:?[-+.\w]){0,100}+ ) [ \t]*+ (?:[,\]}\r\n\#]|:\s|\Z) )""",
     re.VERBOSE,

@@ -3,6 +3,7 @@
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from swarmproof.commands.new.api.description import METHODS, Description, Unusable, is_prefix, mapping, sequence, text
@@ -13,6 +14,7 @@ from swarmproof.workloads.resources.endpoint import PLACEHOLDER
 
 _MAX_PATH_CHARS: Final = 300
 _MAX_PLACEHOLDERS: Final = 6
+_CACHED_PATHS: Final = 256
 #: The creates of one type that are compared with an item's path.
 _MAX_CREATES_OF_TYPE: Final = 50
 #: Only such paths reach a request or the locustfile: no query, no `..`, no `%`, no quotes, no control characters.
@@ -98,6 +100,11 @@ class Paths:
         return next((text(mapping(one).get("$ref")) for one in schemas), "")
 
 
+@lru_cache(1)
+def paths_of(description: Description) -> Paths:
+    return Paths(description)
+
+
 def _likeliest_create(item: str, creates: Sequence[Route]) -> Route | None:
     """Choose among the operations that return the item's type: `POST /user/repos` for `/repos/{owner}/{repo}`."""
     nouns = {noun(part) for part in item.split("/")} - {""}
@@ -107,6 +114,7 @@ def _likeliest_create(item: str, creates: Sequence[Route]) -> Route | None:
     )
 
 
+@lru_cache(_CACHED_PATHS)
 def shape_of(path: str) -> str:
     return PLACEHOLDER.sub("{}", path).rstrip("/").removesuffix(".json")
 
@@ -133,6 +141,7 @@ def named(path: str, taken: Sequence[str] = ()) -> str:
     return PLACEHOLDER.sub(rename, path)
 
 
+@lru_cache(_CACHED_PATHS)
 def named_like(create: str, item: str) -> str:
     """As far as the two paths agree, their placeholders mean the same, whatever the description calls them."""
     parts, item_parts = named(create, PLACEHOLDER.findall(item)).split("/"), item.split("/")

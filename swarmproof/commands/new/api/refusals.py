@@ -83,7 +83,12 @@ _FIELD_WORDS: Final = _table(_ANYWHERE, _IN_FIELDS)
 
 def words(name: str) -> list[str]:
     """Return the lowercase words of `snake_case`, `camelCase` or a path."""
-    return [word.lower() for word in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", text(name))]
+    return list(_words(text(name)))
+
+
+@lru_cache(_CACHED_NAMES)
+def _words(name: str) -> tuple[str, ...]:
+    return tuple(word.lower() for word in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", name))
 
 
 @lru_cache(_CACHED_NAMES)

@@ -50,7 +50,8 @@ _ORDINALS: Final = frozenset({"day", "index", "num", "level", "position", "rank"
 
 
 def format_of(schema: Node) -> str:
-    return re.sub(r"[^a-z]", "", text(schema.get("format")).lower()).replace("guid", "uuid")
+    declared = text(schema.get("format"))
+    return declared and re.sub(r"[^a-z]", "", declared.lower()).replace("guid", "uuid")
 
 
 def is_numeric(schema: Node) -> bool:

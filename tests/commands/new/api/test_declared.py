@@ -163,6 +163,8 @@ def test_every_editable_member_has_values_or_a_reason() -> None:
         "author": (INTEGER, Unsent.IDENTIFIER),
         "pin": (STRING | {"writeOnly": True}, Unsent.WRITE_ONLY),
         "tags": ({"items": STRING}, Unsent.LIST),
+        "isDefault": ({"type": "boolean"}, Unsent.AFFECTS_OTHERS),
+        "position": (INTEGER, Unsent.AFFECTS_OTHERS),
         "a.b": (STRING, Unsent.NAME),
         "lost": ({"$ref": "#/none"}, Unsent.UNREADABLE),
         "size": (INTEGER | {"minimum": 1, "maximum": 1}, Unsent.NO_VALUES),
