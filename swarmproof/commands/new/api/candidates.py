@@ -308,7 +308,9 @@ class _Draft:
             )
             return
         if obstacle := self.obstacle(skip):
-            one.skipped = obstacle
+            # `--parameter` is then only the first of two steps.
+            further = next(self._cautions(len(obstacle.parameters)), None) if obstacle.parameters else None
+            one.skipped = replace(obstacle, reason=f"{obstacle}, and {further}") if further else obstacle
             return
         cautions = list(self._cautions())
         inherited = self._parent_skip(one.parent.skipped) if one.parent and one.parent.skipped else None
