@@ -12,7 +12,7 @@ from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.fixed_values import check_fixed_values
 from swarmproof.commands.new.api.identifiers import Made, edit_paths, has_twin, id_guesses
 from swarmproof.commands.new.api.operations import Declared
-from swarmproof.commands.new.api.recipe import Found, Recipe, Refused
+from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_member
 from swarmproof.commands.new.api.refusals import noun
 from swarmproof.commands.new.api.session import OwnApi, OwnSession, may_have_created
 from swarmproof.commands.new.api.updates import Trial, Updates
@@ -22,7 +22,7 @@ from swarmproof.workloads.resources.ids import Origin, is_id
 from swarmproof.workloads.resources.listing import find_row, prove_list
 from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import DELETE, prove_resource
-from swarmproof.workloads.resources.templates import fill
+from swarmproof.workloads.resources.templates import TEXT, fill, parts_of
 
 LIST: Final = "list"
 #: For each alternative of a create.
@@ -89,7 +89,7 @@ class Discovery:
         # Nothing is deleted until a second create has made another object. The first may have replaced somebody's.
         self._shared[candidate] = self._make(recipe)
         self._drafts[candidate] = recipe = self._find_delete(recipe, made)
-        found = self._updates(recipe).learn(made, self._trial)
+        found = self._updates(recipe).learn(made)
         proof, found.reference_path = found.proof, _reference_path(recipe, made)
         if proof.failure_exchange:
             raise Refused(proof.failure, proof.failure_exchange)
@@ -102,13 +102,24 @@ class Discovery:
         return found
 
     def _updates(self, recipe: Recipe) -> Updates:
-        return Updates(self._description, recipe, partial(self._referred, recipe.candidate))
+        return Updates(self._description, recipe, partial(self._referred, recipe.candidate), self._trial, self._stores)
 
     def _trial(self, recipe: Recipe, vet_values: bool) -> Trial:
         objects = self.objects(recipe)
         assert isinstance(objects.api, OwnApi)
         try:
-            return Trial(recipe, prove_resource(objects, recipe.fields, vet_values=vet_values), objects.api.writes)
+            return Trial(recipe, prove_resource(objects, recipe.fields, vet_values=vet_values), objects.api.exchanges)
+        finally:
+            objects.clean_up()
+
+    def _stores(self, recipe: Recipe, path: str) -> bool | None:
+        """Return whether a read shows a text that the create has sent at that path; None if the create fails."""
+        objects = self.objects(replace(recipe, body=with_member(recipe.body, path, TEXT)))
+        try:
+            subject = objects.create()
+            return value_at(subject.edits.created, path) in parts_of(subject.read.document)
+        except Unproved:
+            return None
         finally:
             objects.clean_up()
 
@@ -189,7 +200,7 @@ class Discovery:
                     self._find_id(recipe, values, reply)
             if reply.status not in _REPAIRABLE or not builder.repair(reply.document or reply.text):
                 break
-        raise Refused("its create failed", reply)
+        raise Refused(f"its create got {reply.status or 'no response'}", reply)
 
     def _find_id(self, recipe: Recipe, values: dict[str, Any], create: Exchange) -> tuple[Recipe, Made]:
         """Only reads are sent to a guessed path, until one shows what the create has sent."""

@@ -54,9 +54,9 @@ def _write(found: Found, objects: Objects, barrier: Barrier) -> Sequence[Exchang
             objects.send(subject.edits.request(objects.routes.update, {fields[0]: fields[0].after(None)}))
         wait_for_others()
         objects.delete(subject.path)
-    except Unproved:  # its writes show why
+    except Unproved:  # its exchanges show why
         pass
     finally:
         barrier.abort()
     assert isinstance(objects.api, OwnApi)
-    return objects.api.writes
+    return objects.api.exchanges

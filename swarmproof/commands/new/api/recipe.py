@@ -15,6 +15,13 @@ from swarmproof.workloads.resources.routes import Routes
 from swarmproof.workloads.resources.templates import parts_of
 
 
+def with_member(template: Mapping[str, Any], path: str, value: Any) -> dict[str, Any]:
+    """Unlike `with_value`, it does not copy the resources that the template refers to."""
+    name, _, rest = path.partition(".")
+    inner = template[name] if isinstance(template.get(name), dict) else {}
+    return {**template, name: with_member(inner, rest, value) if rest else value}
+
+
 class Refused(Unusable):
     """An exchange with the application shows why a resource is not proved."""
 

@@ -203,17 +203,17 @@ class _Object:
 
 
 class OwnApi(Api):
-    """The requests to one resource. `writes` has those that were no reads."""
+    """The requests to one resource. `exchanges` keeps them as evidence."""
 
     def __init__(self, session: "OwnSession", routes: Routes) -> None:
         super().__init__(session, session.origin + session.prefix)
         self._guard, self._routes = session, routes
-        self.writes: list[Exchange] = []
+        self.exchanges: list[Exchange] = []
 
     def exchange(self, request: Request) -> Exchange:
         self.requests += 1
         reply = self._guard.exchange(self._routes, request)
-        self.writes += [] if request.method == "GET" else [reply]
+        self.exchanges.append(reply)
         return reply
 
 
@@ -389,7 +389,9 @@ class OwnSession:
         for own, routes in objects:
             if self._unanswered <= _MAX_UNANSWERED:
                 self.exchange(routes, routes.get(own.path))
-        return [path for path, own in self._objects.items() if own.state is not _State.DELETED]
+        gone = tuple(f"{own.path.rstrip('/')}/" for own, _ in objects if own.state is _State.DELETED)
+        hidden = [own.path for own, _ in objects if own.state is _State.HIDDEN and not own.path.startswith(gone)]
+        return [*filter(self.is_ours, self._objects), *hidden]
 
     @contextlib.contextmanager
     def interrupts_between_objects(self) -> Iterator[None]:

@@ -3,6 +3,7 @@
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cache, partial
 from itertools import groupby, islice
 from typing import Any, Final
 
@@ -11,13 +12,14 @@ from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.fields import Editable, editable_fields
 from swarmproof.commands.new.api.identifiers import Made, edit_paths
 from swarmproof.commands.new.api.operations import Declared
-from swarmproof.commands.new.api.recipe import Found, Recipe, Refused
+from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_member
 from swarmproof.records.histories.entry_values import MAX_FIELDS
-from swarmproof.workloads.resources.api import Exchange
-from swarmproof.workloads.resources.documents import MISSING, leaves, value_at, with_value
+from swarmproof.workloads.resources.api import ABSENT, Exchange
+from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, members, value_at
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import IdSource
 from swarmproof.workloads.resources.proof import UPDATE, ResourceProof
+from swarmproof.workloads.resources.templates import TEXT
 
 #: Of one method. Each is a whole proof.
 _MAX_TRIALS: Final = 8
@@ -25,20 +27,21 @@ _MAX_TRIALS: Final = 8
 _NOT_THE_BODY: Final = frozenset({401, 404, 405, 415, 501})
 #: How applications answer an id of the wrong kind.
 _MAY_BE_THE_ID: Final = frozenset({400, 403, 404, 422, 500})
+_UNKNOWN: Final = "no response has it, even after a create or an update has sent it"
 
 
 @dataclass(frozen=True)
 class Trial:
-    """One proof of a recipe, with its writes."""
+    """One proof of a recipe, with its exchanges."""
 
     recipe: Recipe
     proof: ResourceProof
-    writes: Sequence[Exchange]
+    exchanges: Sequence[Exchange]
 
-    def last_update(self, name: str) -> Exchange | None:
-        """Return the update for which a field was dropped."""
+    def evidence(self, name: str) -> Exchange | None:
+        """Return the exchange for which a field was dropped."""
         evidence = self.proof.exchanges.get(name)
-        return next((write for write in reversed(self.writes) if write.transcript() == evidence), None)
+        return next((exchange for exchange in reversed(self.exchanges) if exchange.transcript() == evidence), None)
 
     @property
     def statuses(self) -> set[int]:
@@ -52,15 +55,25 @@ class Trial:
 
 
 class Updates:
-    """For one resource. `prove(recipe, vet_values)` raises Unusable if the recipe cannot be sent."""
+    """For one resource. `prove(recipe, vet_values)` raises Unusable if the recipe cannot be sent.
 
-    def __init__(self, description: Description, recipe: Recipe, refer: Refer) -> None:
+    `stores(recipe, path)` returns whether a create stores a text at that path, or None if it then fails.
+    """
+
+    def __init__(
+        self,
+        description: Description,
+        recipe: Recipe,
+        refer: Refer,
+        prove: Callable[[Recipe, bool], Trial],
+        stores: Callable[[Recipe, str], bool | None],
+    ) -> None:
+        self._prove, self._stores = prove, cache(partial(stores, recipe))
         self._description, self._recipe, self._refer = description, recipe, refer
         candidate = recipe.candidate
         self._editable = {update: editable_fields(description, candidate, update) for update in candidate.updates}
         self._invented = {_name(item) for items in self._editable.values() for item in items if item.is_invented}
-        skipped = candidate.update_skipped
-        self._why_not = Unusable(str(skipped)) if skipped else None
+        self._why_not: Unusable | None = None
 
     def described(self) -> Recipe:
         """Return the recipe with the likeliest update, without trying it."""
@@ -70,24 +83,27 @@ class Updates:
                 return self._with_fields(replace(self._recipe, update=endpoint), update)
         return self._recipe
 
-    def learn(self, made: Made, prove: Callable[[Recipe, bool], Trial]) -> Found:
+    def learn(self, made: Made) -> Found:
         """Return the resource with the proof of exactly the fields that the load will send."""
-        if (trial := self._best_trial(made, prove)) is None:
-            unchecked = self._unchecked(self._editable, "its update cannot be sent") | self.described().unchecked
-            trial = prove(replace(self._recipe, unchecked=unchecked), False)
-        elif not trial.proof.fields and (name := next(filter(trial.last_update, trial.proof.dropped), None)):
+        if (trial := self._best_trial(made)) is None:
+            unchecked = self._unchecked(self._editable, "its update cannot be sent")
+            unchecked.update(self.described().unchecked)
+            if skipped := self._recipe.candidate.update_skipped:
+                unchecked["*"] = f"the update is skipped: {skipped}"
+            trial = self._prove(replace(self._recipe, unchecked=unchecked), False)
+        elif not trial.proof.fields and (name := next(filter(trial.evidence, trial.proof.dropped), None)):
             self._why_not = Refused("no field could be edited", trial.proof.exchanges[name])
         is_vetting = any(field.values for field in trial.recipe.fields)
-        while trial.proof.ok and ((recipe := self._without_dropped(trial)) != trial.recipe or is_vetting):
-            trial, is_vetting = prove(recipe, False), False
+        while trial.proof.ok and ((recipe := self._revised(trial)) != trial.recipe or is_vetting):
+            trial, is_vetting = self._prove(recipe, False), False
         unused = {UPDATE: self._why_not} if self._why_not and not trial.recipe.fields else {}
         return Found(trial.recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused)
 
-    def _best_trial(self, made: Made, prove: Callable[[Recipe, bool], Trial]) -> Trial | None:
+    def _best_trial(self, made: Made) -> Trial | None:
         """A PUT that works must not conceal a PATCH that fails or loses edits, so it follows only a refusal."""
         best = None
         for _, updates in groupby(self._editable, key=lambda update: update.endpoint.method):
-            trials = (trial for update in updates for trial in self._trials(update, made, prove))
+            trials = (trial for update in updates for trial in self._trials(update, made))
             for trial in islice(trials, _MAX_TRIALS):
                 if trial.proof.fields or not trial.proof.ok:
                     return trial
@@ -96,14 +112,14 @@ class Updates:
                 break
         return best
 
-    def _trials(self, update: Declared, made: Made, prove: Callable[[Recipe, bool], Trial]) -> Iterator[Trial]:
+    def _trials(self, update: Declared, made: Made) -> Iterator[Trial]:
         try:
             for place, (known, endpoint) in enumerate(edit_paths(self._recipe, update, made)):
                 for body in self._bodies(update):
                     recipe = self._with_fields(replace(known, update=replace(endpoint, body=body)), update)
                     if not recipe.fields:
-                        raise Unusable("it has no field that can be changed")
-                    trial = prove(recipe, True)
+                        return
+                    trial = self._trial(recipe)
                     if not place or trial.proof.fields:  # only a value that reads back confirms a guessed id
                         yield trial
                     if trial.proof.accepted:
@@ -114,6 +130,17 @@ class Updates:
                     return
         except Unusable as error:
             self._why_not = self._why_not or error
+
+    def _trial(self, recipe: Recipe) -> Trial:
+        """If other fields work, one that takes the object out of reach does not cost the whole resource."""
+        trial = self._prove(recipe, True)
+        proof = trial.proof
+        last = proof.update_statuses.keys() - {*proof.accepted, *proof.dropped}
+        if proof.failure_status not in ABSENT or not (last and proof.accepted):
+            return trial
+        unchecked = {**recipe.unchecked, **dict.fromkeys(last, "the object is not found after its update")}
+        fields = tuple(field for field in recipe.fields if field.name not in last)
+        return self._prove(replace(recipe, fields=fields, unchecked=unchecked), True)
 
     def _bodies(self, update: Declared) -> list[dict[str, Any] | None]:
         """Return what the update may need besides the edited field, as `Endpoint` takes it. The least comes first.
@@ -129,7 +156,7 @@ class Updates:
             required = {}
         whole = {name: value for name, value in created.items() if name in declared or not declared}
         for path, value in leaves(required):
-            whole = with_value(whole, path, value) if value_at(whole, path) is MISSING else whole
+            whole = with_member(whole, path, value) if value_at(whole, path) is MISSING else whole
         whole = required | whole
         if update.endpoint.is_whole:
             return [None if whole == created else whole]
@@ -151,29 +178,50 @@ class Updates:
         declared = (item for update in updates for item in self._editable[update] if not item.is_invented)
         return {_name(item): item.unsent.value if item.unsent else otherwise for item in declared}
 
-    def _without_dropped(self, trial: Trial) -> Recipe:
+    def _revised(self, trial: Trial) -> Recipe:
         recipe, dropped = trial.recipe, trial.proof.dropped
         gone = [field for field in recipe.fields if field.name in dropped and not self._is_suspect(trial, field)]
-        reasons = {field.name: _short(dropped[field.name], trial.last_update(field.name)) for field in gone}
+        reasons = {field.name: _short(dropped[field.name], trial.evidence(field.name)) for field in gone}
         fields = tuple(field for field in recipe.fields if field not in gone)
-        return replace(recipe if fields else self._recipe, fields=fields, unchecked={**reasons, **recipe.unchecked})
+        reasons |= {field.name: _UNKNOWN for field in gone if self._is_unknown(trial, field)}
+        recipe = replace(recipe, body=self._body_with_checked_text(trial)) if fields else self._recipe
+        return replace(recipe, fields=fields, unchecked={**reasons, **trial.recipe.unchecked})
+
+    def _body_with_checked_text(self, trial: Trial) -> Mapping[str, Any]:
+        """Duplicates are recognized by such a text."""
+        body = trial.recipe.body
+        texts = [field.name for field in trial.recipe.fields if field.name in trial.proof.fields and not field.values]
+        if trial.recipe.listing and texts and all(value_at(body, name) is MISSING for name in texts):
+            return with_member(body, texts[0], TEXT) if self._stores(texts[0]) else body
+        return body
+
+    def _is_unknown(self, trial: Trial, field: Field) -> bool:
+        """Descriptions get outdated. A field that is only omitted while it is unset would be stored by a create."""
+        shown = (path for exchange in trial.exchanges if exchange.ok for path, _ in members(exchange.document))
+        if field.name not in trial.proof.ignored_by_update or any(map(field.may_be_at, shown)):
+            return False
+        return self._stores(field.name) is False
 
     def _is_suspect(self, trial: Trial, field: Field) -> bool:
         """Return whether a failed proof points to a defect rather than to a value that the field does not take."""
-        proof, update = trial.proof, trial.last_update(field.name)
+        proof, update = trial.proof, trial.evidence(field.name)
         if field.name in proof.moving or (field.name in self._invented and proof.fields):
             return False
         if field.name not in proof.accepted:
             is_valid = value_at(trial.recipe.body, field.name) is not MISSING
             return update is not None and _is_failure(update.status) and (is_valid or not proof.fields)
-        if not field.values:
-            return True
-        # States and flags depend on each other. A response that shows another value has not acknowledged ours.
-        return field.name in proof.ignored_by_update and not (update and _declines(update, field))
+        if self._is_unknown(trial, field):
+            return False
+        if field.name in proof.ignored_by_update:
+            return not (update and _declines(update, field))
+        return not field.values  # states and flags depend on each other
 
 
 def _declines(update: Exchange, field: Field) -> bool:
+    """Return whether the response keeps a setting. A text is one if the application has chosen its value."""
     shown = [value for path, value in leaves(update.document) if field.may_be_at(path)]
+    if not field.values and not all(value and not is_token(str(value).lower()) for value in shown):
+        return False
     return bool(shown) and value_at(update.sent, field.in_update) not in shown
 
 
@@ -185,9 +233,11 @@ def _name(item: Editable) -> str:
     return item.field.name if item.field else item.path
 
 
-def _short(reason: str, update: Exchange | None) -> str:
+def _short(reason: str, evidence: Exchange | None) -> str:
     """The path of a test object means nothing later, and would keep equal reasons apart."""
-    return reason.replace(f" {update.path} ", " ") if update else str(reason)
+    if evidence is None:
+        return str(reason)
+    return reason.replace(f": {evidence}", "") if evidence.ok else reason.replace(f" {evidence.path} ", " ")
 
 
 def _without(template: Mapping[str, Any], paths: set[str], prefix: str = "") -> dict[str, Any]:

@@ -17,7 +17,7 @@ MEMBERS = {
     "exclusive": {"price": ({"type": "number", "minimum": 1, "exclusiveMinimum": True}, lambda value: value > 1)},
     "fraction": {"share": ({"type": "number", "exclusiveMinimum": 0, "exclusiveMaximum": 1}, lambda v: 0 < v < 1)},
     "accents": {"status": ({"enum": ["À faire", "Terminé"]}, lambda value: value in ("À faire", "Terminé"))},
-    "wide": {name: (TEXT, bool) for name in ("aisle", "binding", "edition", "genre")}
+    "wide": dict.fromkeys(("aisle", "binding", "edition", "genre"), (TEXT, bool))
     | {
         "lent": ({"type": "boolean"}, lambda value: isinstance(value, bool)),
         "email": (TEXT | {"format": "email"}, lambda _: False),

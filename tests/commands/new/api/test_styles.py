@@ -97,6 +97,39 @@ def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> Non
         assert not runs or any(name in line for line in verdict_in(tmp_path)["not_checked"])
 
 
+@pytest.mark.further
+@pytest.mark.parametrize(("ignored_by", "argument"), [(["PATCH"], "fields"), (["POST", "PATCH"], "unchecked")])
+def test_a_field_that_loses_edits_differs_from_one_that_no_longer_exists(tmp_path, ignored_by, argument) -> None:
+    with serving(Library("sparse")) as app:
+        app.intercept = lambda method, _, sent: method in ignored_by and sent.pop("note", None) and None
+        new_api(app, tmp_path)
+    assert "'note'" in declared(tmp_path)["books"][argument]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("kept", "argument"), [("", "fields"), ("open", "unchecked")])
+def test_a_text_that_loses_edits_differs_from_a_setting(tmp_path, kept, argument) -> None:
+    with serving(Library()) as app:
+        app.intercept = lambda _, __, sent: sent.update(note=kept)
+        new_api(app, tmp_path)
+    assert "'note'" in declared(tmp_path)["books"][argument]
+
+
+@pytest.mark.extended
+def test_a_field_that_renames_the_object_in_capitals_is_named_and_leaves_nothing(tmp_path) -> None:
+    def rename(method, key, sent):
+        if method != "PATCH" or "label" not in sent:
+            return None
+        app.books[sent["label"]] = app.books.pop(key) | dict.fromkeys(("id", "label"), sent["label"].upper())
+        return 204, None
+
+    with serving(Library("put-creates")) as app:
+        app.intercept = rename
+        new_api(app, tmp_path)
+    books = declared(tmp_path)["books"]
+    assert (books["fields"], "'label'" in books["unchecked"], app.books) == ("['note']", True, app.at_first)
+
+
 def test_no_write_goes_to_a_guessed_number(tmp_path) -> None:
     with serving(Library("read-by-label", "delete-by-label", "numbered")) as app:
         written = []
