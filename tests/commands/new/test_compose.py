@@ -102,3 +102,9 @@ def test_a_problem_of_a_needed_service_is_left_to_the_user(model, capsys):
 def test_http_is_not_aimed_at_a_broker(image, other, host):
     services = {"a": {"image": image, "ports": [{"target": 5000, "published": "5000"}]}, **other}
     assert compose.choose_host(services, "", must_match=False)[1] == host
+
+
+def test_the_plan_has_a_ramp_and_a_warm_up_but_no_run_time_or_limit(model):
+    commands.plan()
+    assert written()["load"].keys() == {"locustfile", "host", "users", "spawn_rate", "warm_up"}
+    assert written()["thresholds"] == {}
