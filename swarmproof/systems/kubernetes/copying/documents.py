@@ -1,7 +1,8 @@
 """Parses YAML and JSON into the values that kubectl would send. No error quotes the text, which may have secrets.
 
 kubectl's YAML is neither 1.1 nor 1.2: `on` is true and `0644` is octal, but `22:30` is text and `1e3` a number. Its
-parser descends from libyaml, so this module takes libyaml's events and gives them kubectl's meaning.
+parser descends from libyaml, so this module takes libyaml's events and gives them kubectl's meaning. libyaml
+accepts a little more, such as `?` in an unquoted item of `[...]`.
 """
 
 import base64

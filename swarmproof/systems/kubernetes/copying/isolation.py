@@ -124,6 +124,8 @@ def _problems(body: Object) -> Iterator[str]:
         return
     if kind == "DaemonSet":
         yield "would run on every node"
+    elif kind in KINDS and body["apiVersion"].startswith("extensions/"):
+        yield f"has an apiVersion that Kubernetes has replaced with {KINDS[kind].rpartition('/')[0]}"
     elif kind not in KINDS or body["apiVersion"].rpartition("/")[0] != "/".join(KINDS[kind].split("/")[:-2]):
         yield "is not known to act only within its namespace"
     for pod in pod_specs(body):
