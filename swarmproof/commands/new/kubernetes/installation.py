@@ -8,11 +8,9 @@ import os
 import re
 import zipfile
 from collections.abc import Collection, Iterator
-from importlib import metadata
+from importlib import metadata, resources
 from pathlib import Path
 from typing import Final
-
-import swarmproof
 
 _NAME: Final = "swarmproof"
 _OLD_NAMES: Final = "swarmproof-old-names.pth"
@@ -25,7 +23,7 @@ _PUBLIC_VERSION: Final = re.compile(r"((?:\d+!)?\d+(?:\.\d+)*(?:(?:a|b|rc)\d+)?(
 
 def pack_wheel() -> tuple[str, bytes]:
     """Return the name and contents of a wheel with the code that is running. The same code gives the same bytes."""
-    installed, root = metadata.distribution(_NAME), Path(swarmproof.__file__).parent
+    installed, root = metadata.distribution(_NAME), Path(str(resources.files(_NAME)))
     files = {f"{_NAME}/{file.relative_to(root).as_posix()}": file.read_bytes() for file in sorted(_files_in(root))}
     files[_OLD_NAMES] = Path(str(installed.locate_file(_OLD_NAMES))).read_bytes()
     info = f"{_NAME}-{installed.version}.dist-info"
