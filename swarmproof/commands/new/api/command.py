@@ -92,6 +92,7 @@ class _Command:
         self._write(discovery, session, measured)
 
     def _say(self, *lines: str) -> None:
+        _show_progress("")
         for line in lines:
             typer.echo(self._login.shown(line))
 
@@ -123,7 +124,8 @@ class _Command:
     def _discover(self, discovery: Discovery, tried: Sequence[Candidate], session: OwnSession) -> Measured:
         with session.interrupts_between_objects():
             try:
-                for candidate in tried:
+                for number, candidate in enumerate(tried, 1):
+                    _show_progress(f"trying {number} of {len(tried)}: {printable(candidate.collection)[:40]} ...")
                     if other := discovery.same_objects(candidate):
                         self._say(f"skipped   {candidate.item}: its objects are those of {other.item}")
                     elif not (found := discovery.examine(candidate)).failure:
@@ -186,6 +188,12 @@ class _Command:
         headers = "".join(f' --header "{name}: ${login.variable(name)}"' for name in login.headers)
         for line in output.include_lines(self._skips, f"swarmproof new api {command}{headers}"):
             typer.echo(printable(line))  # redaction would take the name of a variable for the login
+
+
+def _show_progress(text: str) -> None:
+    """The next line of a terminal replaces it."""
+    if sys.stdout.isatty():
+        typer.echo(f"\r\x1b[K{text}", nl=False)
 
 
 def _parameters(given: Sequence[str]) -> dict[str, str]:

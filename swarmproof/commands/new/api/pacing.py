@@ -20,6 +20,12 @@ _SLOWDOWN: Final = 1.5
 _CYCLES: Final = 2
 _MIN_PHASE_S: Final = 15
 _STEP_S: Final = 5
+#: The values of a field that takes no free text are tried on spare objects, with about so many writes and reads.
+_WRITES_PER_FIELD: Final = 15
+_READS_PER_FIELD: Final = 10
+#: For all such fields of one resource, although some are always tried.
+_FIELDS_WITHIN_S: Final = 10
+_MIN_FIELDS: Final = 3
 
 
 @dataclass(frozen=True)
@@ -51,6 +57,11 @@ def pace_for(measured: Measured, *, has_fault: bool) -> Pace:
     cycles_s = _CYCLES * _TURNS_PER_CYCLE * measured.resources * (_SLOWDOWN * turn_s + wait_s) / users
     before_s = _phase(_SLOWDOWN * measured.proof_requests * measured.request_s + cycles_s)
     return Pace(users, wait_s, before_s, None if has_fault else before_s + _MIN_PHASE_S)
+
+
+def affordable_fields(write_s: float, read_s: float) -> int:
+    """Return how many fields of a resource are tried besides the free texts."""
+    return max(_MIN_FIELDS, int(_FIELDS_WITHIN_S / (_WRITES_PER_FIELD * write_s + _READS_PER_FIELD * read_s)))
 
 
 def _phase(needed_s: float) -> int:

@@ -24,6 +24,7 @@ import urllib3
 from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.redaction import HIDDEN, redact, remember_secret
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.plain_text import printable
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
 from swarmproof.workloads.resources.documents import is_token, leaves, marker, members, name_of
@@ -266,7 +267,7 @@ class OwnSession:
         if not request.path.startswith("/") or {".", ".."} & set(request.path.split("/")):
             return _refused(request)
         self.requests += 1
-        url, began_s = self.origin + self.prefix + request.url, time.monotonic()
+        url, call_ns = self.origin + self.prefix + request.url, time.monotonic_ns()
         try:
             reply = self._http.exchange(
                 request.method, url, _MAX_RESPONSE_BYTES, **request.arguments(), timeout=TIMEOUT_S
@@ -275,9 +276,9 @@ class OwnSession:
             self._unanswered += 1
             return Exchange(request, 0, type(error).__name__)
         self._unanswered = 0
-        self.times_s.append(time.monotonic() - began_s)
+        exchange = Exchange.of(request, reply, call_ns)
+        self.times_s.append(duration_s(exchange))
         # Before anything shortens the text, and with it a secret that the server repeats.
-        exchange = Exchange.of(request, reply)
         return replace(exchange, text=self._login.hide(exchange.text))
 
     def _target(self, routes: Routes, request: Request) -> _Object | None:
@@ -416,6 +417,10 @@ class OwnSession:
             self._signal = None
             if callable(handler := self._handlers[signal.Signals(number)]):
                 handler(number, None)
+
+
+def duration_s(exchange: Exchange) -> float:
+    return (exchange.return_ns - exchange.call_ns) / NS_PER_S
 
 
 def may_have_created(reply: Exchange) -> bool:

@@ -12,7 +12,9 @@ from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.fields import Editable, editable_fields
 from swarmproof.commands.new.api.identifiers import Made, edit_paths
 from swarmproof.commands.new.api.operations import Declared
+from swarmproof.commands.new.api.pacing import affordable_fields
 from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_member
+from swarmproof.commands.new.api.session import duration_s
 from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, members, value_at
@@ -27,6 +29,7 @@ _MAX_TRIALS: Final = 8
 _NOT_THE_BODY: Final = frozenset({401, 404, 405, 415, 501})
 #: How applications answer an id of the wrong kind.
 _MAY_BE_THE_ID: Final = frozenset({400, 403, 404, 422, 500})
+_TOO_SLOW: Final = "trying its values too would take long; declare them with Field(..., values=)"
 _UNKNOWN: Final = "no response has it, even after a create or an update has sent it"
 
 
@@ -74,6 +77,8 @@ class Updates:
         self._editable = {update: editable_fields(description, candidate, update) for update in candidate.updates}
         self._invented = {_name(item) for items in self._editable.values() for item in items if item.is_invented}
         self._why_not: Unusable | None = None
+        #: How many fields with given values are tried. They are never declared untried.
+        self._affordable = 0
 
     def described(self) -> Recipe:
         """Return the recipe with the likeliest update, without trying it."""
@@ -85,6 +90,7 @@ class Updates:
 
     def learn(self, made: Made) -> Found:
         """Return the resource with the proof of exactly the fields that the load will send."""
+        self._affordable = affordable_fields(duration_s(made.create), duration_s(made.read))
         if (trial := self._best_trial(made)) is None:
             unchecked = self._unchecked(self._editable, "its update cannot be sent")
             unchecked.update(self.described().unchecked)
@@ -170,7 +176,9 @@ class Updates:
         unchecked = self._unchecked(self._editable, "only another kind of update declares it")
         unchecked |= self._unchecked([update], f"a resource can have at most {MAX_FIELDS} fields")
         unchecked |= dict.fromkeys(ids, "it is the object's id")
-        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in ids}
+        late = [field.name for field in fields if field.values][self._affordable :]
+        unchecked |= dict.fromkeys(late, _TOO_SLOW if self._affordable else "its values were not tried")
+        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in (*ids, *late)}
         unchecked = {name: why for name, why in unchecked.items() if name not in kept}
         return replace(recipe, fields=tuple(kept.values()), unchecked=unchecked)
 

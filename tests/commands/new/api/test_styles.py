@@ -4,6 +4,7 @@ import ast
 import json
 import re
 import shlex
+import time
 
 import pytest
 
@@ -128,6 +129,16 @@ def test_a_field_that_renames_the_object_in_capitals_is_named_and_leaves_nothing
         new_api(app, tmp_path)
     books = declared(tmp_path)["books"]
     assert (books["fields"], "'label'" in books["unchecked"], app.books) == ("['note']", True, app.at_first)
+
+
+@pytest.mark.extended
+def test_a_slow_application_has_only_some_flags_tried_and_the_others_named(tmp_path) -> None:
+    with serving(Library()) as app:
+        app.members |= {f"is_{letter}": ({"type": "boolean"}, str) for letter in "abcde"}
+        app.intercept = lambda method, *_: method == "POST" and time.sleep(0.2)
+        new_api(app, tmp_path)
+    books = declared(tmp_path)["books"]
+    assert (books["fields"].count("is_"), books["unchecked"].count("is_")) == (3, 2)
 
 
 def test_no_write_goes_to_a_guessed_number(tmp_path) -> None:
