@@ -85,7 +85,7 @@ def test_the_load_is_balanced_and_counted_with_only_the_roles(shop: str, tmp_pat
     config = restricted_kubeconfig(tmp_path / "config", shop, ROLE, ROLE.with_name("relay-role.yaml"))
     script = BROWSING.replace("0.2", "0.03")
     write_plan(tmp_path, target=f'namespace = "{shop}"\nkubeconfig = "{config}"', script=script)
-    done = run(tmp_path)
+    done = run(tmp_path, "--workers=2")
     assert_exit(done, tmp_path, 0)
     counts, targets = requests_by_pod(shop, "/"), checks_of(tmp_path)["targets"]
     assert min(counts) > sum(counts) / 10
