@@ -120,10 +120,14 @@ class BodyBuilder:
     def template(self) -> dict[str, Any]:
         """Return the template of a create, with a TEXT by which its object is recognised. Raises Unusable."""
         self._is_create = True
-        texts = text_paths(self._description, self._body)
-        self._added.update([name for name in _LABELS if name in texts][:1])
+        declared = self._description.schema(self._body)["properties"]
+        labels = text_paths(
+            self._description, {"properties": {name: declared[name] for name in _LABELS if name in declared}}
+        )
+        self._added.update([name for name in _LABELS if name in labels][:1])
         if _has_text(template := self.required()):
             return template
+        texts = text_paths(self._description, self._body)
         for path in [path for path in texts if not self._refused[path]][:_MAX_TEXTS]:
             before = set(self._added)
             self._added.update(accumulate(path.split("."), "{}.{}".format))

@@ -267,7 +267,10 @@ def _tag_value(discriminator: Node, parts: list[tuple[Node, Node]], declared: No
     """Return the discriminator's value for a branch; "" if the property's own schema must decide."""
     names = _names(parts)
     subtypes_first = sorted(names, key=lambda name: bool({"discriminator", "oneOf", "anyOf"} & names[name].keys()))
-    mapped = {text(link).rpartition("/")[2]: value for value, link in reversed(members(discriminator.get("mapping")))}
-    if values := [mapped[name] for name in subtypes_first if name in mapped]:
-        return str(values[0])
+    mapped = members(discriminator.get("mapping"))
+    for name in subtypes_first:
+        ending = f"/{name}"
+        for value, link in mapped:
+            if isinstance(link, str) and (link == name or link.endswith(ending)):
+                return value
     return "" if {"enum", "const", "allOf", "default"} & declared.keys() else next(iter(subtypes_first), "")
