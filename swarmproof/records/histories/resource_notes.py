@@ -2,8 +2,8 @@
 
 Each is a `resource` event whose value is a dict, and whose "note" is one of:
 
-    plan      {"races": [...], "has_list": bool, "unchecked": [[field, why]], "source": "file:line", "edits_all": bool},
-              written before the load, so that a missing result is noticed
+    plan      {"races": [...], "has_list": bool, "unchecked": [[field, why]], "source": "file:line", "edits_all": bool,
+              "ignored": [field]}, written before the load, so that a missing result is noticed
     proof     the fields of `ResourceProof` that the checks rely on. If it has "places", the ledger's reads during the
               load have their values by place, and not by field
     failure   {"request", "reply", "status"}: the exchange at which the proof failed

@@ -153,6 +153,8 @@ class CleanUp:
 class _Remover:
     def __init__(self, api: Api, routes: Mapping[str, Routes]) -> None:
         self._routes = routes
+        #: The login has read an object, so a 403 can mean absence.
+        self._can_read = False
         self._api, self._progress, self._unanswered, self._last_status = api, StallTimer(), 0, 0
 
     def remove(self, path: str, name: str) -> str:
@@ -171,7 +173,10 @@ class _Remover:
         proof = (auditor and auditor.proof) or ResourceProof()
         routes = self._routes[name]
         read = self._send(routes.get(path))
-        if read.status in GONE or (read.ok and proof.shows_absence(read)):
+        self._can_read |= read.ok
+        was_present = auditor is not None and key_of(path) in auditor.present
+        is_believed = read.ok or (self._can_read and not was_present)
+        if read.status in GONE or (is_believed and proof.shows_absence(read)):
             return ""
         if not read.ok:
             return str(read)

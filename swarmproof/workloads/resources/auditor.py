@@ -239,6 +239,8 @@ class Auditor:
         if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
             self.failure = Advised(self.failure, "if the script's first body cannot be sent again, pass example=")
             self._renews_all = True
+        if proof.failure_exchange and not proof.failure_status:  # no response, as during a fault
+            return
         failure = Advised.of(self.failure)
         self.failure = Advised(failure.sentence, f"{failure.next_step or 'check the declaration'} ({declared.source})")
         if is_last:

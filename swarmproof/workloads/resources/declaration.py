@@ -30,6 +30,8 @@ class Declaration:
     harmless: tuple[str, ...] = ()
     #: By field that is not checked, why not.
     unchecked: Mapping[str, str] = field(default_factory=dict)
+    #: The fields whose edits are known to succeed without effect.
+    ignored: tuple[str, ...] = ()
     #: Such as "locustfile.py:12".
     source: str = ""
     #: The script edits every field, if the test lasts long enough.

@@ -7,7 +7,7 @@ from typing import Any, Final
 from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.resources.documents import name_of, other_value
 
-#: The proof takes two requests for each.
+#: The proof takes four requests for each.
 MAX_VALUES: Final = 10
 
 

@@ -53,7 +53,8 @@ class ResourceProofs(ResourceStep):
             races = list(notes.RACE_KINDS) if declared.races else []
             unchecked = [[redact(name), redact(why)] for name, why in declared.unchecked.items()]
             plan = {"races": races, "has_list": declared.has_list, "unchecked": unchecked, "source": declared.source}
-            auditor.note(notes.PLAN, **plan, edits_all=declared.edits_all, has_links=True)
+            plan |= {"ignored": list(map(redact, declared.ignored)), "edits_all": declared.edits_all}
+            auditor.note(notes.PLAN, **plan, has_links=True)
 
     def read(self) -> None:
         for auditor in self.auditors.values():

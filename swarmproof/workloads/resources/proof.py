@@ -109,9 +109,9 @@ class ResourceProof:
 
 
 def prove_resource(objects: Objects, fields: Sequence[str | Field], *, vet_values: bool = False) -> ResourceProof:
-    """Prove one resource with about 13 requests, and two for each field or value. Raises only what `example` raises.
+    """Prove one resource with about 13 requests, two for each text and four for each value.
 
-    `vet_values`: nobody has declared that the `values` of the fields are harmless.
+    `vet_values`: nobody has declared that the `values` of the fields are harmless. Raises what `example` raises.
     """
     result = ResourceProof()
     try:
@@ -212,8 +212,23 @@ class _UpdateProver:
         return shown
 
     def _try_field(self, item: Field) -> None:
+        proved = [other for other in self._kept() if other.name in self._result.accepted]
         for _ in range(len(item.values) or 1):
             self._try_edit(item)
+            if item.values and proved:
+                self._try_beside(item, proved[0])
+
+    def _try_beside(self, item: Field, other: Field) -> None:
+        """An update may reset a field that it omits, which shows only while that does not have its default."""
+        subject, held, value = self._subject, self._current(item), other.after(self._current(other))
+        if (reply := self._update(other, value)).ok:
+            subject.edits.current[other] = value
+        read = self._objects.read(subject.path, lambda read: self._places.value(other, read.document) == value)
+        if read.status != 200:
+            raise Unproved("an object cannot be read after its update", read)
+        subject.saw(read)
+        if self._current(item) != held:
+            raise _Dropped(f"a {reply.method} of {other.name} changed it", reply)
 
     def _try_edit(self, item: Field, if_match: str = "") -> None:
         """Send the field's next value. Raises _Dropped."""

@@ -33,6 +33,7 @@ class Resource:
     `unchecked` maps others to the reason that the result gives. `id` is the dotted path of the id in the response to a
     create, "header:Location", "sent:name" or "list:id"; for several placeholders, a list or dict of them. With
     `create="PUT /notes/{id}"` the client chooses it. Each request can also be given as an `Endpoint`.
+    `ignored` names fields whose edits are known to succeed without effect, which the verdict then mentions.
 
     swarmproof creates objects of its own, to prove what it relies on and for the races. `example()` returns a body for
     one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the
@@ -59,6 +60,7 @@ class Resource:
         update: str | Endpoint | None = None,
         delete: str | Endpoint = "DELETE",
         unchecked: Mapping[str, str] | None = None,
+        ignored: Sequence[str] = (),
         example: Callable[..., Any] | None = None,
         scope: Callable[[Any], Any] | None = None,
         list: Callable[[Any], Iterable[Any]] | str | Endpoint | None = None,
@@ -80,6 +82,7 @@ class Resource:
             self.name = _default_name(path) if name is None else name
             checked = as_fields(fields)
             reasons = _unchecked(unchecked, checked)
+            _check_ignored(ignored, [*reasons, *(field.name for field in checked)])
             if not isinstance(races, bool):
                 raise TypeError("races= is True or False")
             if scope is None:
@@ -100,7 +103,7 @@ class Resource:
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
         ledger.harmless = tuple(harmless)
         source = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
-        details = reasons, source, self._edits_all
+        details = reasons, tuple(ignored), source, self._edits_all
         register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *effects, *details))
         watch_clients()
         mail()
@@ -154,6 +157,13 @@ def _unchecked(given: Any, fields: Sequence[Field]) -> dict[str, str]:
     if both := [field.name for field in fields if field.name in given]:
         raise ValueError(f"{both[0]!r} is in both fields= and unchecked=")
     return dict(given)
+
+
+def _check_ignored(given: Any, others: Sequence[str]) -> None:
+    if not isinstance(given, list | tuple) or not all(isinstance(name, str) and name for name in given):
+        raise TypeError('ignored= is a list of fields, such as ["done"]')
+    if both := set(given).intersection(others):
+        raise ValueError(f"{min(both)!r} is in ignored=, and also in fields= or unchecked=")
 
 
 def _parents(given: Any) -> dict[str, str] | None:

@@ -102,7 +102,7 @@ class Handler(BaseHTTPRequestHandler):
                 status, document = self.control() if self.name.startswith("_") else self.answer(key)
         except Refusal as refusal:
             status, document = refusal.args[0], {"error": "refused", "got": self.headers.get("Authorization")}
-            REFUSED[self.name] += status != 404
+            REFUSED[self.name] += status not in (403, 404)
         content = b"" if document is None else json.dumps(document).encode()
         self.send_response(status)
         for name, value in {"Content-Length": len(content), **self.added}.items():
@@ -135,7 +135,7 @@ class Handler(BaseHTTPRequestHandler):
             key = next((note.key for note in self.table.values() if note.uuid == key.removeprefix("by-uuid/")), "")
         if style == "single" and method == "GET" and key not in self.table:
             return 200, []
-        require(note := self.table.get(key), 404)
+        require(note := self.table.get(key), 403 if style == "wrapped" else 404)
         if method == "GET":
             require(not note.values.get("hidden"), 404)
             return 200, self.shown(note)
@@ -190,6 +190,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.defect == "drops" or (self.defect == "flaky" and "X-Load" in self.headers):
             changes.pop("body", None)
         changes.pop("ignored", None)
+        if self.defect == "resets":
+            changes.setdefault("done", False)
         values = ({} if self.command == "PUT" else note.values) | changes
         if self.defect == "racy":
             LOCK.release()

@@ -14,7 +14,7 @@ raced = {f"{style}-{defect}" for style in (*RACED, "named", "alias") for defect 
 for name in NAMES:
     api.resource(**arguments(name), races=name in raced, unchecked={"due": "it is a date"})
 tenants = api.parent("/tenants/{id}", create="POST /tenants", body={"title": TEXT})
-api.resource(**arguments("child") | {"body": {"title": TEXT, "tenant": tenants.ref()}}, races=False)
+api.resource(**arguments("child") | {"body": {"title": TEXT, "tenant": tenants.ref()}}, races=False, ignored=["pinned"])
 
 BY_HAND = [
     Resource(f"/{name}/{{id}}", create=f"POST /{name}", id="data.id", fields=["title"], list=f"/{name}", races=False)

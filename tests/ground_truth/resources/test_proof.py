@@ -133,6 +133,8 @@ def test_invalid_arguments_are_refused_by_name():
         ({"list": "GET /folders/{folder}/notes"}, "'folder'"),
         ({"unchecked": ["due"]}, "unchecked="),
         ({"unchecked": {"title": "why"}}, "unchecked="),
+        ({"ignored": "done"}, "ignored="),
+        ({"ignored": ["title"]}, "ignored="),
         ({"example": {}}, "example="),
         ({"scope": {}}, "scope="),
         ({"list": "notes"}, "list="),

@@ -70,6 +70,12 @@ def test_the_outermost_member_with_the_name_is_the_field(host):
         assert prove_resource(objects, ["title", "body"]).places == {"title": "title", "body": "more.body"}
 
 
+def test_a_flag_that_other_updates_reset_is_dropped(host):
+    with objects_of(host, "plain-resets") as objects:
+        proof = prove_resource(objects, arguments("plain")["fields"])
+    assert (proof.fields, list(proof.dropped)) == (["title", "body"], ["done"])
+
+
 def test_a_declared_place_is_used(host):
     with objects_of(host, "history-drops") as objects:
         assert prove_resource(objects, [Field("body", read="data.latest.body")]).places == {"body": "data.latest.body"}
@@ -122,6 +128,7 @@ def test_a_healthy_application_passes_with_nothing_left_out(outcome, style):
 def test_the_counts_equal_the_damage(outcome, style):
     check = ledger(outcome, name := f"{style}-lossy")
     assert (check["verdict"], counts(check)) == ("invalid", outcome[1]["damage"][name]), check["reason"]
+    assert check["evidence"]["left_behind"] == 0
 
 
 @pytest.mark.parametrize("style", RACED)
@@ -149,6 +156,12 @@ def test_objects_that_the_list_did_not_show_at_once_are_found_and_removed_later(
 def test_a_parent_without_a_delete_is_created_once_in_each_process(outcome):
     assert ledger(outcome, "child")["verdict"] == "valid"
     assert 1 <= outcome[1]["rows"]["tenants"] <= 1 + USERS
+
+
+def test_an_ignored_field_qualifies_the_verdict(outcome):
+    noted = [(found["kind"], found["effect"]) for found in outcome[0]["observations"] if found["subject"] == "child"]
+    assert noted == [("unchecked part", "noted")]
+    assert ledger(outcome, "child")["evidence"]["unchecked_fields"] == ["child.pinned"]
 
 
 def test_what_was_not_checked_is_named(outcome):

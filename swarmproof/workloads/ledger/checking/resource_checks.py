@@ -103,6 +103,8 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
     if "shown" in facts.listing:
         check.evidence["unlisted"] = facts.listing["present"] - facts.listing["shown"]
     omitted = [text for text in check.not_checked if not text.startswith(f"duplicates in {name}")]
+    if fields := [*facts.proof.get("dropped", ()), *_declared_reasons(facts)]:
+        check.evidence["unchecked_fields"] = [f"{name}.{field}" for field in fields]
     omitted += _declared_unchecked(name, facts)
     if not facts.proof:
         if facts.failure:
@@ -136,9 +138,14 @@ def _recount(audit: Audit, conclusion: Conclusion, check: Check, unread: int) ->
     check.examined = check.examined and replace(check.examined, operations=total)
 
 
+def _declared_reasons(facts: ResourceFacts) -> dict[str, str]:
+    ignored = dict.fromkeys(facts.plan.get("ignored", ()), "edits succeed without effect")
+    return ignored | dict(facts.plan.get("unchecked", ()))
+
+
 def _declared_unchecked(name: str, facts: ResourceFacts) -> Iterator[str]:
     by_reason: dict[str, list[str]] = {}
-    for field, why in facts.plan.get("unchecked", ()):
+    for field, why in _declared_reasons(facts).items():
         by_reason.setdefault(why, []).append(field)
     for why, fields in by_reason.items():
         yield f"the field{'s' * (len(fields) > 1)} {', '.join(fields)} of {name}: {why}"
@@ -161,6 +168,9 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
         what = f"{plural(count, 'edit')} of {field}" if field else plural(count, "deletion")
         why = facts.proof["dropped"][field] if field else facts.proof["unproved"].get("delete")
         yield Observation(notes.UNPROVED_EDITS, name, f"{name}: {what} cannot be checked: {why}")
+    if ignored := facts.plan.get("ignored"):
+        fields = ", ".join(f"{name}.{field}" for field in ignored)
+        yield Observation(notes.UNCHECKED_PART, name, f"edits of {fields} succeed without effect")
     for text in parts[:_MAX_REASONS]:
         yield Observation(notes.UNCHECKED_PART, name, f"the check left out {text}")
 
