@@ -26,6 +26,7 @@ JOBS: Final = (
     "stores",
     "containers",
     "kubernetes",
+    "field",
     "soak",
     "newest-stores",
     "newest-python",

@@ -54,7 +54,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [extended, stores, containers, soak, newest-stores, newest-python]
+        job: [extended, stores, containers, field, soak, newest-stores, newest-python]
     container: *debian
     steps: *steps
 

@@ -9,7 +9,17 @@ from tests.support.processes import ROOT
 MAX_MODULES = 25
 SOURCE = ("swarmproof", "users", "servers", "locustfiles")
 #: Folders of tests/ whose subject is not one package.
-ACROSS_PACKAGES = {"benchmarks", "documents", "end_to_end", "examples", "ground_truth", "plugins", "project", "support"}
+ACROSS_PACKAGES = {
+    "benchmarks",
+    "documents",
+    "end_to_end",
+    "examples",
+    "field",
+    "ground_truth",
+    "plugins",
+    "project",
+    "support",
+}
 
 
 def test_no_folder_has_too_many_modules() -> None:

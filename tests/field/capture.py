@@ -1,0 +1,87 @@
+"""What an application was sent and what it answered, from the packets on the loopback of the case's namespace.
+
+Access logs lack the bodies, and lose their end in a kill. A proxy would change what clients see of that kill.
+Every client here waits for its reply, so an exchange ends when the client sends again.
+"""
+
+import socket
+import struct
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from tests.field.marking.sitecustomize import USER_MARK
+
+#: Linux's constants that the socket module lacks.
+_ETH_P_IP, _SO_RCVBUFFORCE, _SOL_PACKET, _PACKET_STATISTICS = 0x0800, 33, 263, 6
+_FIN, _SYN, _RST = 1, 2, 4
+#: Holds all packets of a run, however late they are read.
+_BUFFER_BYTES = 256 << 20
+_MAX_PACKET_BYTES = 1 << 17
+_IDLE_S = 0.2
+
+
+@dataclass
+class Exchange:
+    request: bytes = b""
+    reply: bytes = b""
+    #: Whether Locust's HTTP client sent it.
+    is_marked: bool = False
+    at_s: float = field(default_factory=time.monotonic)
+    #: The next one on its connection.
+    successor: "Exchange | None" = None
+
+
+class Capture:
+    def __init__(self, port: int) -> None:
+        self.exchanges: list[Exchange] = []
+        self._port = port
+        self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM)
+        self._socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
+        self._socket.bind(("lo", _ETH_P_IP))
+        self._socket.settimeout(_IDLE_S)
+        #: By the client's port, its latest exchange; by both ports, the next sequence number.
+        self._latest: dict[int, Exchange] = {}
+        self._expected: dict[tuple[int, int], int] = {}
+
+    def until_idle(self) -> Iterator[Exchange]:
+        """Yield each exchange when it begins."""
+        while True:
+            try:
+                packet = self._socket.recv(_MAX_PACKET_BYTES)
+            except TimeoutError:
+                return
+            if packet[9] == socket.IPPROTO_TCP and (begun := self._add(packet)):
+                self.exchanges.append(begun)
+                yield begun
+
+    def close(self) -> None:
+        with self._socket:
+            _, dropped = struct.unpack("II", self._socket.getsockopt(_SOL_PACKET, _PACKET_STATISTICS, 8))
+        assert not dropped, f"the capture lacks {dropped} packets"
+
+    def _add(self, packet: bytes) -> Exchange | None:
+        segment = packet[(packet[0] & 15) * 4 :]
+        source, destination, sequence, _, offset, flags = struct.unpack_from("!HHIIBB", segment)
+        if self._port not in (source, destination):
+            return None
+        if flags & _SYN:
+            self._expected[source, destination] = sequence + 1
+        if flags & (_SYN | _FIN | _RST):  # a reply to a client that has left acknowledges nothing
+            self._latest.pop(source, None)
+        data = segment[(offset >> 4) * 4 :]
+        repeated = (self._expected.get((source, destination), sequence) - sequence) % 2**32
+        if repeated >= len(data):
+            return None
+        self._expected[source, destination] = sequence + len(data)
+        data = data[repeated:]
+        if source == self._port:
+            self._latest.get(destination, Exchange()).reply += data
+        elif (latest := self._latest.get(source)) and not latest.reply:
+            latest.request += data
+        else:
+            self._latest[source] = Exchange(data, is_marked=packet[1] == USER_MARK)
+            if latest:
+                latest.successor = self._latest[source]
+            return self._latest[source]
+        return None

@@ -1,0 +1,84 @@
+"""Compares the result of a run with the truth."""
+
+import re
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from tests.field.truth import ACKNOWLEDGED, LOST
+
+HEALTHY, KILLED, LOSS = "healthy", "killed", "loss"
+
+
+@dataclass
+class Truth:
+    #: By ledger.
+    counts: Mapping[str, Counter[str]]
+    #: The users' requests that got a successful reply, and those in the application's log if it has all of them.
+    succeeded: int
+    logged: int | None
+    starts: int
+
+
+@dataclass
+class Result:
+    """A row of the table. Each count is "reported/true"."""
+
+    verdict: str = "-"
+    requests: str = "-"
+    acknowledged: str = "-"
+    lost: str = "-"
+    mismatches: list[str] = field(default_factory=list)
+
+    def expect(self, what: str, reported: object, *true: object) -> None:
+        if reported not in true:
+            self.mismatches.append(f"{what}: {reported}, expected {' or '.join(map(str, true))}")
+
+
+def compare(
+    condition: str, exit_code: int, verdict: dict[str, Any], totals: dict[str, Any], truth: Truth, *, races: str = ""
+) -> Result:
+    """`verdict` is verdict.json, `totals` the last line of progress.jsonl, and `races` as in `Api`."""
+    succeeded = totals["count"] - totals["failed"] - totals["unknown"]
+    result = Result(verdict["verdict"].upper(), f"{succeeded}/{truth.succeeded}")
+
+    def received(sent: int) -> range:  # a user who is stopped does not read its last reply
+        return range(sent - totals["cancelled"], sent + 1)
+
+    result.expect("starts of the application", truth.starts, 1 if condition == HEALTHY else 2)
+    result.expect("successful requests", succeeded, *received(truth.succeeded))
+    if truth.logged is not None:
+        result.expect("requests, by the application's log", succeeded, *received(truth.logged))
+
+    checks = {check["name"]: check for check in verdict["checks"]}
+    reported: Counter[str] = Counter()
+    for ledger, counts in truth.counts.items():
+        check = checks.get(f"ledger {ledger}", {"verdict": "not checked", "evidence": {}})
+        result.expect(ledger, check["verdict"], "invalid" if _sum(counts, LOST) else "valid")
+        for kind in (*ACKNOWLEDGED, *LOST, "duplicated", "wrong_contents"):
+            reported[kind] += (count := check["evidence"].get(kind) or 0)
+            result.expect(
+                f"{ledger}, {kind}", count, *(received(counts[kind]) if kind in ACKNOWLEDGED else [counts[kind]])
+            )
+        result.mismatches += [f"{ledger}, {kind}: none" for kind in ACKNOWLEDGED if counts.get(kind) == 0]
+    true = sum(truth.counts.values(), Counter())
+    if truth.counts:
+        result.acknowledged, result.lost = (f"{_sum(reported, of)}/{_sum(true, of)}" for of in (ACKNOWLEDGED, LOST))
+
+    has_lost = bool(_sum(true, LOST))
+    if condition == LOSS and not has_lost:
+        result.mismatches.append("the application lost nothing, so this case tested nothing")
+    raced = {name for name, check in checks.items() if check["verdict"] == "invalid" and re.fullmatch(races, name)}
+    result.expect("exit code", exit_code, 1 if has_lost or raced else 0)
+    if not has_lost:  # a known race must not hide another wrong answer
+        for name in sorted(checks.keys() - raced):
+            result.expect(f"check {name}", checks[name]["verdict"], "valid", "not applicable")
+        result.verdict += " (races)" if raced else ""
+    if condition != HEALTHY:
+        result.expect("recovery", verdict["answers"]["recovery"]["value"], "yes")
+    return result
+
+
+def _sum(counts: Counter[str], kinds: tuple[str, ...]) -> int:
+    return sum(counts[kind] for kind in kinds)

@@ -1,0 +1,60 @@
+"""The product knows none of the applications, and the comparison of `.ci/field` can fail."""
+
+import json
+import re
+from collections import Counter
+
+import pytest
+
+from tests.field.applications import APPLICATIONS
+from tests.field.calls import Call
+from tests.field.comparison import KILLED, LOSS, Truth, compare
+from tests.field.truth import Objects
+from tests.project.test_layout import SOURCE
+from tests.support.processes import ROOT
+
+
+def test_the_product_names_no_application() -> None:
+    names = [application.name.replace("-", "[-_]?") for application in APPLICATIONS]
+    pattern = re.compile("|".join([*names, "neovim"]).encode())
+    files = [file for top in SOURCE for file in (ROOT / top).rglob("*") if file.is_file() and file.suffix != ".pyc"]
+    assert {file: found[0] for file in files if (found := pattern.search(file.read_bytes().lower()))} == {}
+
+
+def test_the_truth_counts_each_kind_of_loss() -> None:
+    calls = [Call("POST /notes", "{}", True, json.dumps({"data": {"id": key}})) for key in (1, 2, 3, 4, 5, 5)]
+    calls += [Call("PATCH /notes/1", json.dumps({"title": title}), True) for title in ("replaced", "kept", "lost")]
+    calls += [Call("PATCH /notes/1", '{"title": "refused"}', False)]
+    calls += [Call("DELETE /notes/2", "", True), Call("DELETE /notes/3", "", None)]
+    counts = Objects("notes", "/notes", dict).count(calls, {"1": {"title": "kept"}, "2": {}, "5": {}})
+    assert counts == Counter(acknowledged=6, changes=3, deletions=1, lost=2, lost_edits=1, came_back=1)
+
+
+def _mismatches(condition=LOSS, *, lost=2, reported=2, acknowledged=9, requests=20, code=1, starts=2, name="notes"):
+    word = "invalid" if reported else "valid"
+    check = {"name": f"ledger {name}", "verdict": word, "evidence": {"acknowledged": acknowledged, "lost": reported}}
+    verdict = {"verdict": word, "checks": [check], "answers": {"recovery": {"value": "yes"}}}
+    totals = {"count": requests, "failed": 0, "unknown": 0, "cancelled": 0}
+    truth = Truth({"notes": Counter(acknowledged=9, lost=lost)}, 20, None, starts)
+    return compare(condition, code, verdict, totals, truth).mismatches
+
+
+def test_right_answers_match() -> None:
+    assert _mismatches() == _mismatches(KILLED, lost=0, reported=0, code=0) == []
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        {"reported": 1},
+        {"acknowledged": 8},
+        {"requests": 21},
+        {"code": 0},
+        {"starts": 1},
+        {"name": "others"},
+        {"lost": 0, "reported": 0, "code": 0},
+    ],
+    ids=str,
+)
+def test_a_wrong_answer_or_an_empty_case_is_a_mismatch(wrong: dict) -> None:
+    assert _mismatches(**wrong)
