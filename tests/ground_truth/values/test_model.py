@@ -290,6 +290,14 @@ def test_an_edit_that_a_fault_took_is_lost_although_it_was_replaced(healed_ns, k
     assert story.found({"x": "sent"}, Asked(start_ns=0, faults=[fault])) == {kind: 1}
 
 
+@pytest.mark.parametrize(("seen", "lost"), [("new", 2), ("paid", 1)])
+def test_each_edit_that_a_fault_took_is_counted(seen, lost):
+    story = new().change("x", "paid", at=(80, 90)).change("x", "packed", at=(100, 110))
+    story.saw("x", seen, at=(200, 210)).saw("x", seen).change("x", "sent")
+    asked = Asked(start_ns=0, faults=[FaultPeriod("kill app", 130, 140, 150)])
+    assert story.found({"x": "sent"}, asked) == {"lost_edits": lost}
+
+
 def test_a_reader_that_never_shows_a_written_value_proves_nothing():
     check = new().write("y", "new").check({"x": "NEW", "y": "NEW"}, proved_fields=[])
     assert (check.verdict, check.evidence["wrong_contents"]) == ("unknown", 0)

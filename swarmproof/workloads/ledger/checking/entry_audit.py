@@ -57,10 +57,12 @@ class EntryAudit:
         self.values = ValueCheck(entries, self._ignored, self._finals, self._final, self._within_ns)
         found += self._proved(self.values.findings)
         stale = {finding.key for finding in found if finding.kind == STALE_READS}
-        self._shown_at = {key: self._last_reads(number) for number, key in enumerate(entries.keys) if key in stale}
+        numbers = {key: number for number, key in enumerate(entries.keys) if key in stale}
+        self._shown_at = {key: self._last_reads(number) for key, number in numbers.items()}
+        found = self._with_losses_in_faults(found, numbers)
         self.findings: dict[str, list[Finding]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
-        for finding in sorted(map(self._lost_in_fault, found), key=lambda finding: finding.step.call_ns):
+        for finding in sorted(found, key=lambda finding: finding.step.call_ns):
             at_ns = {STALE_READS: finding.read.call_ns, WRONG_CONTENTS: 0}.get(finding.kind, finding.step.call_ns)
             if (key := (finding.kind, finding.key, at_ns)) not in counted_once:
                 counted_once.add(key)
@@ -183,14 +185,31 @@ class EntryAudit:
         others = (at_ns for digest, at_ns in shown if digest != digest_of(stale.seen))
         return not stale.written or next(others, 0) > stale.read.call_ns
 
-    def _lost_in_fault(self, finding: Finding) -> Finding:
+    def _with_losses_in_faults(self, findings: Sequence[Finding], numbers: dict[str, int]) -> list[Finding]:
+        """A stale read names the first edit that it lacks. If a fault lost that one, it may have lost later ones."""
+        result, followed = [], set()
+        for finding in findings:
+            if not self._is_lost_in_fault(finding):
+                result.append(finding)
+            elif (first := (finding.key, finding.field, finding.step.call_ns)) not in followed:
+                followed.add(first)
+                lacking = (
+                    replace(finding, step=step, written=token)
+                    for step in self._entries[numbers[finding.key]].edits()
+                    if step.outcome == ACKNOWLEDGED and step.call_ns >= finding.step.call_ns
+                    for name, token in fields_of(step.values)
+                    if name == finding.field
+                )
+                result += [replace(edit, kind=LOST_EDITS) for edit in lacking if self._is_lost_in_fault(edit)]
+        return result
+
+    def _is_lost_in_fault(self, finding: Finding) -> bool:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
         if finding.kind != STALE_READS or finding.step.kind != CHANGE:
-            return finding
+            return False
         shown_ns = self._shown_at[finding.key][finding.field].get(digest_of(finding.written), 0)
         since_ns, until_ns = max(finding.step.return_ns, shown_ns - 1), finding.read.call_ns - self._within_ns
-        is_lost = any(fault.healed_ns and since_ns < fault.healed_ns < until_ns for fault in self._asked.faults)
-        return replace(finding, kind=LOST_EDITS) if is_lost else finding
+        return any(fault.healed_ns and since_ns < fault.healed_ns < until_ns for fault in self._asked.faults)
 
 
 def _written(entry: Entry) -> dict[str, set[str]]:
