@@ -71,6 +71,18 @@ def test_each_instance_is_checked_and_missing_samples_never_pass(tmp_path, name,
     assert thresholds.check(Case(read_history([]), facts=facts, run=run)).verdict == verdict
 
 
+@pytest.mark.parametrize(("added_s", "verdict"), [(15, "valid"), (2, "unknown")])
+def test_an_added_replica_needs_samples_only_from_then_on(tmp_path, added_s, verdict):
+    run, services = RunDirectory.create(tmp_path, "run"), {"app2": Reading(0.0, 10**6, 1)}
+    append_samples(run, [Sample(at * S, (at + 1) * S, services if at >= 15 else {}) for at in range(1, 21)])
+    facts = {
+        "load": {"start_ns": S, "end_ns": 21 * S},
+        "targets": [{"name": "app", "members": [{"name": "app2", "scaled_ns": [0, added_s * S]}]}],
+        "thresholds": {"memory{app}": "< 50MB"},
+    }
+    assert thresholds.check(Case(read_history([]), facts=facts, run=run)).verdict == verdict
+
+
 @pytest.mark.parametrize(
     "limit",
     [
