@@ -16,13 +16,16 @@ from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_memb
 from swarmproof.commands.new.api.refusals import noun
 from swarmproof.commands.new.api.session import OwnApi, OwnSession, may_have_created
 from swarmproof.commands.new.api.updates import Trial, Updates
+from swarmproof.commands.new.api.values import may_identify
 from swarmproof.workloads.resources.api import Exchange, Unproved
 from swarmproof.workloads.resources.documents import token, value_at
+from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import Origin, is_id
 from swarmproof.workloads.resources.listing import find_row, prove_list
 from swarmproof.workloads.resources.own_objects import Objects
+from swarmproof.workloads.resources.places import Places
 from swarmproof.workloads.resources.proof import DELETE, prove_resource
-from swarmproof.workloads.resources.templates import TEXT, fill, parts_of
+from swarmproof.workloads.resources.templates import fill
 
 LIST: Final = "list"
 #: For each alternative of a create.
@@ -112,14 +115,20 @@ class Discovery:
         finally:
             objects.clean_up()
 
-    def _stores(self, recipe: Recipe, path: str) -> bool | None:
-        """Return whether a read shows a text that the create has sent at that path; None if the create fails."""
-        objects = self.objects(replace(recipe, body=with_member(recipe.body, path, TEXT)))
+    def _stores(self, recipe: Recipe, field: Field, value: Any) -> bool:
+        """Return whether a read shows a value that the create has sent."""
+        candidate, objects = (
+            recipe.candidate,
+            self.objects(replace(recipe, body=with_member(recipe.body, field.name, value))),
+        )
         try:
+            if may_identify(field.name, value):
+                check_fixed_values(candidate, {field.name: value}, partial(self._read_list, candidate))
             subject = objects.create()
-            return value_at(subject.edits.created, path) in parts_of(subject.read.document)
-        except Unproved:
-            return None
+            sent, shown = subject.edits.created, subject.read.document
+            return Places(sent, shown, objects.routes.id_paths).learn(field, shown, value_at(sent, field.name))
+        except (Unproved, Unusable):
+            return False
         finally:
             objects.clean_up()
 

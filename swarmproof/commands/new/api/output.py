@@ -83,10 +83,18 @@ def proved_lines(found: Found, *, is_brief: bool) -> Iterator[str]:
     yield line + (f"; not checked: {', '.join(recipe.unchecked)}" if is_brief and recipe.unchecked else "")
     for names, reason in _by_reason({} if is_brief else recipe.unchecked):
         yield f"{_INDENT}not checked: {names}: {reason}"
+    if recipe.ignored:
+        yield f"{_INDENT}warning: edits of {', '.join(recipe.ignored)} succeed without effect"
     for names, reason in _by_reason({name: why for name, why in found.doubts.items() if name in proof.accepted}):
         yield f"{_INDENT}edits of {names} may be lost, and the load will send them: {reason}"
     for names, reason in _by_reason({name: why for name, why in found.doubts.items() if name not in proof.accepted}):
         yield f"{_INDENT}updates of {names} fail, and the load will send them: {reason}"
+    if (
+        recipe.update
+        and not recipe.update.is_whole
+        and {*found.doubts} & {*proof.accepted} - {*proof.ignored_by_update}
+    ):
+        yield f'{_INDENT}if it should clear omitted fields, use Endpoint("{recipe.update.method}", replaces=True)'
 
 
 def _by_reason(reasons: Mapping[str, str]) -> list[tuple[str, str]]:

@@ -14,8 +14,9 @@ from swarmproof.workloads.resources.api import Exchange, Unproved
 from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import DELETE
 
-#: A round takes four requests for each writer, and tries as many resources.
+#: A round takes three requests and the updates for each writer, and tries as many resources.
 _MAX_ROUNDS: Final = 4
+_UPDATES: Final = 4
 _REFUSALS: Final = (0, 409, 423, 429)
 
 
@@ -50,8 +51,12 @@ def _write(found: Found, objects: Objects, barrier: Barrier) -> Sequence[Exchang
         wait_for_others()
         subject = objects.create()
         wait_for_others()
-        if fields and objects.routes.update:
-            objects.send(subject.edits.request(objects.routes.update, {fields[0]: fields[0].after(None)}))
+        for turn in range(_UPDATES):
+            if fields and (update := objects.routes.update):  # as the load sends it
+                sent = fields if update.is_whole else [fields[turn % len(fields)]]
+                objects.api.exchange(
+                    subject.edits.request(update, {field: field.after(None, turn + 1) for field in sent})
+                )
         wait_for_others()
         objects.delete(subject.path)
     except Unproved:  # its exchanges show why

@@ -42,7 +42,8 @@ class Recipe:
     listing: Endpoint | None = None
     update: Endpoint | None = None
     fields: tuple[Field, ...] = ()
-    #: The reason for each declared field that is not in `fields`.
+    #: The declared fields whose edits succeed without effect, and the reason for each other that is not in `fields`.
+    ignored: tuple[str, ...] = ()
     unchecked: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod

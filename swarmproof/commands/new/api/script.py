@@ -39,6 +39,7 @@ _DOUBTFUL: Final = """\
 # An edit of some of these fields failed, did not read back or changed another field. Each run tries that again, and
 # names the field under "not checked". If the application is meant to behave so, remove it from `fields`.
 """
+_IGNORED: Final = "# Edits of `ignored` succeed without effect. If that is intended, move the field to `unchecked`.\n"
 
 _PLAN: Final = """\
 title = {title}
@@ -126,6 +127,8 @@ class Locustfile:
                 yield self._comment(f"  reply    {why.exchange.reply}")
         if found.doubts:
             yield _DOUBTFUL
+        if found.recipe.ignored:
+            yield _IGNORED
 
     def _skipped(self) -> Iterator[str]:
         if self._skips:
@@ -160,6 +163,7 @@ class Locustfile:
                 "name": (name, name if is_default_name else None),
                 "update": (short(recipe.update), None),
                 "fields": (recipe.fields, ()),
+                "ignored": (recipe.ignored, ()),
                 "unchecked": ({self._login.shown(k): self._login.shown(v) for k, v in recipe.unchecked.items()}, {}),
             }
         arguments = [self._argument(key, value) for key, (value, default) in given.items() if value != default]

@@ -20,7 +20,7 @@ from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, members, value_at
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import IdSource
-from swarmproof.workloads.resources.proof import UPDATE, ResourceProof
+from swarmproof.workloads.resources.proof import CREATE, UPDATE, ResourceProof
 from swarmproof.workloads.resources.templates import TEXT
 
 #: Of one method. Each is a whole proof.
@@ -30,7 +30,6 @@ _NOT_THE_BODY: Final = frozenset({401, 404, 405, 415, 501})
 #: How applications answer an id of the wrong kind.
 _MAY_BE_THE_ID: Final = frozenset({400, 403, 404, 422, 500})
 _TOO_SLOW: Final = "trying its values too would take long; declare them with Field(..., values=)"
-_UNKNOWN: Final = "no response has it, even after a create or an update has sent it"
 
 
 @dataclass(frozen=True)
@@ -47,6 +46,13 @@ class Trial:
         return next((exchange for exchange in reversed(self.exchanges) if exchange.transcript() == evidence), None)
 
     @property
+    def unanswered_update(self) -> Exchange | None:
+        """The first update, if it has ended the proof."""
+        method = self.recipe.update.method if self.recipe.update and not self.proof.update_statuses else ""
+        silent = (exchange for exchange in self.exchanges if exchange.method == method and not exchange.status)
+        return next(silent, None) if CREATE in self.proof.operations and not self.proof.ok else None
+
+    @property
     def statuses(self) -> set[int]:
         """Those for which fields were dropped."""
         return {exchange.status for name, exchange in self.proof.exchanges.items() if name in self.proof.dropped}
@@ -60,7 +66,7 @@ class Trial:
 class Updates:
     """For one resource. `prove(recipe, vet_values)` raises Unusable if the recipe cannot be sent.
 
-    `stores(recipe, path)` returns whether a create stores a text at that path, or None if it then fails.
+    `stores(recipe, field, value)` returns whether a create is seen to store that value.
     """
 
     def __init__(
@@ -69,7 +75,7 @@ class Updates:
         recipe: Recipe,
         refer: Refer,
         prove: Callable[[Recipe, bool], Trial],
-        stores: Callable[[Recipe, str], bool | None],
+        stores: Callable[[Recipe, Field, Any], bool],
     ) -> None:
         self._prove, self._stores = prove, cache(partial(stores, recipe))
         self._description, self._recipe, self._refer = description, recipe, refer
@@ -77,6 +83,8 @@ class Updates:
         self._editable = {update: editable_fields(description, candidate, update) for update in candidate.updates}
         self._invented = {_name(item) for items in self._editable.values() for item in items if item.is_invented}
         self._why_not: Unusable | None = None
+        #: By method. No run could prove such an update, so the next is used, and this one is reported.
+        self._unanswered: dict[str, Unusable] = {}
         #: How many fields with given values are tried. They are never declared untried.
         self._affordable = 0
 
@@ -103,7 +111,7 @@ class Updates:
         while trial.proof.ok and ((recipe := self._revised(trial)) != trial.recipe or is_vetting):
             trial, is_vetting = self._prove(recipe, False), False
         unused = {UPDATE: self._why_not} if self._why_not and not trial.recipe.fields else {}
-        return Found(trial.recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused)
+        return Found(trial.recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused | self._unanswered)
 
     def _best_trial(self, made: Made) -> Trial | None:
         """A PUT that works must not conceal a PATCH that fails or loses edits, so it follows only a refusal."""
@@ -111,6 +119,9 @@ class Updates:
         for _, updates in groupby(self._editable, key=lambda update: update.endpoint.method):
             trials = (trial for update in updates for trial in self._trials(update, made))
             for trial in islice(trials, _MAX_TRIALS):
+                if crash := trial.unanswered_update:
+                    self._unanswered[crash.method] = Refused("it got no response", crash)
+                    break
                 if trial.proof.fields or not trial.proof.ok:
                     return trial
                 best = trial if best is None or trial.merit > best.merit else best
@@ -126,7 +137,8 @@ class Updates:
                     if not recipe.fields:
                         return
                     trial = self._trial(recipe)
-                    if not place or trial.proof.fields:  # only a value that reads back confirms a guessed id
+                    # With a guessed id, a failure is no defect, and a 201 has made another object.
+                    if not place or (trial.proof.accepted and 201 not in trial.statuses):
                         yield trial
                     if trial.proof.accepted:
                         return
@@ -189,26 +201,25 @@ class Updates:
     def _revised(self, trial: Trial) -> Recipe:
         recipe, dropped = trial.recipe, trial.proof.dropped
         gone = [field for field in recipe.fields if field.name in dropped and not self._is_suspect(trial, field)]
-        reasons = {field.name: _short(dropped[field.name], trial.evidence(field.name)) for field in gone}
-        fields = tuple(field for field in recipe.fields if field not in gone)
-        reasons |= {field.name: _UNKNOWN for field in gone if self._is_unknown(trial, field)}
-        recipe = replace(recipe, body=self._body_with_checked_text(trial)) if fields else self._recipe
-        return replace(recipe, fields=fields, unchecked={**reasons, **trial.recipe.unchecked})
+        without_effect = set(trial.proof.ignored_by_update) - self._invented
+        ignored = [field.name for field in gone if field.name in without_effect]
+        others = [field.name for field in gone if field.name not in without_effect]
+        return replace(
+            self._recipe
+            if len(gone) == len(recipe.fields)
+            else replace(recipe, body=self._body_with_checked_text(trial)),
+            fields=tuple(field for field in recipe.fields if field not in gone),
+            ignored=(*recipe.ignored, *ignored),
+            unchecked={name: _short(dropped[name], trial.evidence(name)) for name in others} | dict(recipe.unchecked),
+        )
 
     def _body_with_checked_text(self, trial: Trial) -> Mapping[str, Any]:
         """Duplicates are recognized by such a text."""
         body = trial.recipe.body
         texts = [field.name for field in trial.recipe.fields if field.name in trial.proof.fields and not field.values]
         if trial.recipe.listing and texts and all(value_at(body, name) is MISSING for name in texts):
-            return with_member(body, texts[0], TEXT) if self._stores(texts[0]) else body
+            return with_member(body, texts[0], TEXT) if self._stores(Field(texts[0]), TEXT) else body
         return body
-
-    def _is_unknown(self, trial: Trial, field: Field) -> bool:
-        """Descriptions get outdated. A field that is only omitted while it is unset would be stored by a create."""
-        shown = (path for exchange in trial.exchanges if exchange.ok for path, _ in members(exchange.document))
-        if field.name not in trial.proof.ignored_by_update or any(map(field.may_be_at, shown)):
-            return False
-        return self._stores(field.name) is False
 
     def _is_suspect(self, trial: Trial, field: Field) -> bool:
         """Return whether a failed proof points to a defect rather than to a value that the field does not take."""
@@ -218,11 +229,14 @@ class Updates:
         if field.name not in proof.accepted:
             is_valid = value_at(trial.recipe.body, field.name) is not MISSING
             return update is not None and _is_failure(update.status) and (is_valid or not proof.fields)
-        if self._is_unknown(trial, field):
-            return False
-        if field.name in proof.ignored_by_update:
-            return not (update and _declines(update, field))
-        return not field.values  # states and flags depend on each other
+        if field.name not in proof.ignored_by_update or update is None:
+            return not field.values  # states and flags depend on each other
+        value = value_at(update.sent, field.in_update) if field.values else TEXT
+        if value is MISSING or self._stores(field, value):
+            return True
+        # Descriptions get outdated, and a setting may take effect only in some states.
+        shown = (path for exchange in trial.exchanges if exchange.ok for path, _ in members(exchange.document))
+        return any(map(field.may_be_at, shown)) and not _declines(update, field)
 
 
 def _declines(update: Exchange, field: Field) -> bool:

@@ -57,7 +57,7 @@ def test_a_correct_application_is_valid_with_its_edits_checked(tmp_path, styles)
         done = run_briefly(tmp_path, "-t", "2s")
     assert (done.returncode, app.books) == (0, app.at_first), done.stdout + done.stderr
     assert 0 < evidence_in(tmp_path)["changes"] <= app.applied["PATCH"] + app.applied["PUT"]
-    assert not [line for line in verdict_in(tmp_path)["not_checked"] if re.search("note|duplicates|omitted", line)]
+    assert not [line for line in verdict_in(tmp_path)["not_checked"] if re.search("note|list=|omitted", line)]
 
 
 @pytest.mark.extended
@@ -99,7 +99,7 @@ def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> Non
 
 
 @pytest.mark.further
-@pytest.mark.parametrize(("ignored_by", "argument"), [(["PATCH"], "fields"), (["POST", "PATCH"], "unchecked")])
+@pytest.mark.parametrize(("ignored_by", "argument"), [(["PATCH"], "fields"), (["POST", "PATCH"], "ignored")])
 def test_a_field_that_loses_edits_differs_from_one_that_no_longer_exists(tmp_path, ignored_by, argument) -> None:
     with serving(Library("sparse")) as app:
         app.intercept = lambda method, _, sent: method in ignored_by and sent.pop("note", None) and None
@@ -108,7 +108,7 @@ def test_a_field_that_loses_edits_differs_from_one_that_no_longer_exists(tmp_pat
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("kept", "argument"), [("", "fields"), ("open", "unchecked")])
+@pytest.mark.parametrize(("kept", "argument"), [("", "fields"), ("open", "ignored")])
 def test_a_text_that_loses_edits_differs_from_a_setting(tmp_path, kept, argument) -> None:
     with serving(Library()) as app:
         app.intercept = lambda _, __, sent: sent.update(note=kept)
@@ -139,6 +139,25 @@ def test_a_slow_application_has_only_some_flags_tried_and_the_others_named(tmp_p
         new_api(app, tmp_path)
     books = declared(tmp_path)["books"]
     assert (books["fields"].count("is_"), books["unchecked"].count("is_")) == (3, 2)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("ignored_by", "verdict"), [(["PATCH"], "UNKNOWN"), (["POST", "PATCH"], "VALID +but")])
+def test_a_flag_whose_edits_have_no_effect_is_in_the_verdict(tmp_path, ignored_by, verdict) -> None:
+    with serving(Library("wide")) as app:
+        app.intercept = lambda method, _, sent: method in ignored_by and sent.pop("lent", None) and None
+        new_api(app, tmp_path)
+        done = run_briefly(tmp_path, "-t", "2s")
+    assert re.search(f"verdict {verdict} .*lent", done.stdout), done.stdout + done.stderr
+
+
+@pytest.mark.extended
+def test_a_patch_without_a_response_is_reported_and_the_put_is_used(tmp_path, capsys) -> None:
+    with serving(Library()) as app:
+        app.intercept = lambda method, *_: method == "PATCH" and 1 / 0
+        new_api(app, tmp_path)
+    assert (declared(tmp_path)["books"]["update"], app.books) == ("'PUT'", app.at_first)
+    assert "unproved  the PATCH of /books/{id}" in capsys.readouterr().out
 
 
 def test_no_write_goes_to_a_guessed_number(tmp_path) -> None:
