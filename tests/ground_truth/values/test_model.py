@@ -298,6 +298,20 @@ def test_each_edit_that_a_fault_took_is_counted(seen, lost):
     assert story.found({"x": "sent"}, asked) == {"lost_edits": lost}
 
 
+@pytest.mark.parametrize(("next_read", "kind"), [("new", "lost_edits"), ("paid", "stale_reads")])
+def test_sending_a_lost_value_again_does_not_hide_its_loss(next_read, kind):
+    story = new().change("x", "paid", at=(100, 110)).saw("x", "new", at=(200, 210)).saw("x", next_read)
+    asked = Asked(start_ns=0, faults=[FaultPeriod("kill app", 130, 140, 150)])
+    assert story.change("x", "paid").found({"x": "paid"}, asked) == {kind: 1}
+
+
+@pytest.mark.parametrize(("status", "code", "counts"), [("info", 500, (0, 1)), ("ok", 200, (1, None))])
+def test_a_deleted_entry_that_a_late_put_may_have_restored_is_counted_apart(status, code, counts):
+    story = new().change("x", "paid", status, request=f"PUT /orders/x -> {code}").delete("x")
+    evidence = story.check({"x": "paid"}).evidence
+    assert (evidence["came_back"], evidence.get("maybe_restored")) == counts
+
+
 def test_a_reader_that_never_shows_a_written_value_proves_nothing():
     check = new().write("y", "new").check({"x": "NEW", "y": "NEW"}, proved_fields=[])
     assert (check.verdict, check.evidence["wrong_contents"]) == ("unknown", 0)

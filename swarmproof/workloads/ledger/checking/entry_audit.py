@@ -24,7 +24,7 @@ from swarmproof.workloads.ledger.checking.findings import (
 )
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step, Writes
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
 
 _NULL: Final = values_of(None)
 
@@ -48,6 +48,8 @@ class EntryAudit:
         self.reused_ids = 0
         #: The number of absent entries that an indeterminate deletion excuses.
         self.maybe_deleted = 0
+        #: The number of deleted entries that exist, and that an indeterminate request may have created again.
+        self.maybe_restored = 0
         exists, self._finals = self._final_state()
         #: Marks the reads that may not show their entry. In `_finals`, such a value becomes None.
         self._ignored = entries.of_kind(SAW) & self._is_follower
@@ -57,9 +59,9 @@ class EntryAudit:
         self.values = ValueCheck(entries, self._ignored, self._finals, self._final, self._within_ns)
         found += self._proved(self.values.findings)
         stale = {finding.key for finding in found if finding.kind == STALE_READS}
-        numbers = {key: number for number, key in enumerate(entries.keys) if key in stale}
-        self._shown_at = {key: self._last_reads(number) for key, number in numbers.items()}
-        found = self._with_losses_in_faults(found, numbers)
+        self._numbers = {key: number for number, key in enumerate(entries.keys) if key in stale}
+        self._shown_at = {key: self._last_reads(number) for key, number in self._numbers.items()}
+        found = self._with_losses_in_faults(found)
         self.findings: dict[str, list[Finding]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
         for finding in sorted(found, key=lambda finding: finding.step.call_ns):
@@ -96,6 +98,8 @@ class EntryAudit:
             self.reused_ids += 1
             exists, self._finals[number] = False, None
         self.maybe_deleted += bool(deletions) and not exists and all(step.kind != DELETE for step in done)
+        if exists and deletions and not deletion:
+            self.maybe_restored += replace(entry, steps=done).final_deletion() is not None
         if deletion and exists:
             if deletion.return_ns < self._read.call_ns:
                 yield Finding(CAME_BACK, entry.key, entry.row, deletion, self._final)
@@ -185,7 +189,7 @@ class EntryAudit:
         others = (at_ns for digest, at_ns in shown if digest != digest_of(stale.seen))
         return not stale.written or next(others, 0) > stale.read.call_ns
 
-    def _with_losses_in_faults(self, findings: Sequence[Finding], numbers: dict[str, int]) -> list[Finding]:
+    def _with_losses_in_faults(self, findings: Sequence[Finding]) -> list[Finding]:
         """A stale read names the first edit that it lacks. If a fault lost that one, it may have lost later ones."""
         result, followed = [], set()
         for finding in findings:
@@ -195,7 +199,7 @@ class EntryAudit:
                 followed.add(first)
                 lacking = (
                     replace(finding, step=step, written=token)
-                    for step in self._entries[numbers[finding.key]].edits()
+                    for step in self._entries[self._numbers[finding.key]].edits()
                     if step.outcome == ACKNOWLEDGED and step.call_ns >= finding.step.call_ns
                     for name, token in fields_of(step.values)
                     if name == finding.field
@@ -207,9 +211,27 @@ class EntryAudit:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
         if finding.kind != STALE_READS or finding.step.kind != CHANGE:
             return False
+        since_ns, until_ns = finding.step.return_ns, finding.read.call_ns - self._within_ns
+        heals = [
+            fault.healed_ns for fault in self._asked.faults if fault.healed_ns and since_ns < fault.healed_ns < until_ns
+        ]
         shown_ns = self._shown_at[finding.key][finding.field].get(digest_of(finding.written), 0)
-        since_ns, until_ns = max(finding.step.return_ns, shown_ns - 1), finding.read.call_ns - self._within_ns
-        return any(fault.healed_ns and since_ns < fault.healed_ns < until_ns for fault in self._asked.faults)
+        return bool(heals) and (shown_ns <= max(heals) or self._last_shown_ns(finding) <= max(heals))
+
+    def _last_shown_ns(self, stale: Finding) -> int:
+        """Return when the last read began that showed the edit, and not a later edit with the same value."""
+        number, wanted = self._numbers[stale.key], (stale.field, digest_of(stale.written))
+        entry = self._entries[number]
+
+        def has_value(values: Values | None) -> bool:
+            return any((name, digest_of(token)) == wanted for name, token in fields_of(values))
+
+        later = (step for step in entry.edits() if step.outcome != REFUSED and step.call_ns > stale.read.call_ns)
+        resent_ns = next((step.call_ns for step in later if has_value(step.values)), LARGEST)
+        reads = (step for step, values in self.values.reads_of(entry, number) if has_value(values))
+        return max(
+            (step.call_ns if step.kind == SAW else LARGEST for step in reads if step.call_ns < resent_ns), default=0
+        )
 
 
 def _written(entry: Entry) -> dict[str, set[str]]:

@@ -117,6 +117,8 @@ def _results(audit: Audit, conclusion: Conclusion, outcomes: Ints) -> dict[str, 
     if audit.leader:
         facts["orphans"] = len(audit.orphans.rows)
         facts["orphan_refs"] = [audit.writes.refs[row] for row in audit.orphans.rows[:MAX_REFS]]
+    if audit.edits and audit.edits.maybe_restored:
+        facts["maybe_restored"] = audit.edits.maybe_restored
     if late := _late_reads(audit):
         facts["late"] = max(read.writes for read in late)
     if how.reads:
@@ -238,6 +240,8 @@ def _unchecked_contents(audit: Audit, facts: Mapping[str, Any]) -> Iterator[str]
         yield f"{plural(count, 'edit')} of {name} that no read showed before another edit or a deletion"
     if count := edits.maybe_deleted:
         yield f"whether {entries(count, 'absent ')} of {name} had been lost before an indeterminate deletion"
+    if count := edits.maybe_restored:
+        yield f"why {entries(count, 'deleted ')} of {name} came back: an indeterminate PUT may have arrived late"
     if edits.reused_ids:
         yield f"whether {entries(edits.reused_ids, 'deleted ')} of {name} came back: others may have their ids"
 
