@@ -25,8 +25,8 @@ class Api:
     description: str
     authorization: str = ""
     options: tuple[str, ...] = ()
-    #: A pattern for the race checks that the application is known to fail.
-    races: str = ""
+    #: Known defects of the application: a pattern of checks, and the verdict that they may have without a loss.
+    defects: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

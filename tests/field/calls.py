@@ -17,7 +17,7 @@ class Call(NamedTuple):
     #: "POST /notes", or the method of an RPC.
     name: str
     body: str
-    #: None without a complete reply.
+    #: None if it may or may not have taken effect.
     is_ok: bool | None = None
     reply: str = ""
 
@@ -35,7 +35,7 @@ def http_call(exchange: Exchange) -> Call | None:
         return Call(name, body)
     if response.getheader("Content-Encoding") == "gzip":
         reply = gzip.decompress(reply)
-    return Call(name, body, response.status < 400, reply.decode())
+    return Call(name, body, response.status < 400 if response.status < 500 else None, reply.decode())
 
 
 def json_rpc_call(exchange: Exchange, *, reader: str) -> Call | None:

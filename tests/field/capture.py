@@ -45,15 +45,14 @@ class Capture:
         self._expected: dict[tuple[int, int], int] = {}
 
     def until_idle(self) -> Iterator[Exchange]:
-        """Yield each exchange when it begins."""
+        """Yield each exchange when its reply begins."""
         while True:
             try:
                 packet = self._socket.recv(_MAX_PACKET_BYTES)
             except TimeoutError:
                 return
-            if packet[9] == socket.IPPROTO_TCP and (begun := self._add(packet)):
-                self.exchanges.append(begun)
-                yield begun
+            if packet[9] == socket.IPPROTO_TCP and (answered := self._add(packet)):
+                yield answered
 
     def close(self) -> None:
         with self._socket:
@@ -76,12 +75,14 @@ class Capture:
         self._expected[source, destination] = sequence + len(data)
         data = data[repeated:]
         if source == self._port:
-            self._latest.get(destination, Exchange()).reply += data
+            if exchange := self._latest.get(destination):
+                exchange.reply += data
+                return exchange if exchange.reply == data else None
         elif (latest := self._latest.get(source)) and not latest.reply:
             latest.request += data
         else:
             self._latest[source] = Exchange(data, is_marked=packet[1] == USER_MARK)
             if latest:
                 latest.successor = self._latest[source]
-            return self._latest[source]
+            self.exchanges.append(self._latest[source])
         return None

@@ -156,11 +156,11 @@ def run(case: Case, package: Path) -> Result:
         succeeded=sum(bool(call.is_ok) for call in calls),
         logged=len(re.findall(application.access_log, Path("application.log").read_text())) if has_log else None,
         starts=len(Path("starts").read_text().split()),
+        defects=application.api.defects if application.api else {},
     )
     verdict = json.loads(Path("runs/latest/verdict.json").read_text())
     totals = json.loads(Path("runs/latest/progress.jsonl").read_text().splitlines()[-1])
-    races = application.api.races if application.api else ""
-    return compare(case.condition, process.returncode, verdict, totals, truth, races=races)
+    return compare(case.condition, process.returncode, verdict, totals, truth)
 
 
 if __name__ == "__main__":

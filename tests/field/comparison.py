@@ -19,6 +19,8 @@ class Truth:
     succeeded: int
     logged: int | None
     starts: int
+    #: As in `Api`.
+    defects: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass
@@ -36,10 +38,8 @@ class Result:
             self.mismatches.append(f"{what}: {reported}, expected {' or '.join(map(str, true))}")
 
 
-def compare(
-    condition: str, exit_code: int, verdict: dict[str, Any], totals: dict[str, Any], truth: Truth, *, races: str = ""
-) -> Result:
-    """`verdict` is verdict.json, `totals` the last line of progress.jsonl, and `races` as in `Api`."""
+def compare(condition: str, exit_code: int, verdict: dict[str, Any], totals: dict[str, Any], truth: Truth) -> Result:
+    """`verdict` is verdict.json, and `totals` the last line of progress.jsonl."""
     succeeded = totals["count"] - totals["failed"] - totals["unknown"]
     result = Result(verdict["verdict"].upper(), f"{succeeded}/{truth.succeeded}")
 
@@ -57,10 +57,12 @@ def compare(
         check = checks.get(f"ledger {ledger}", {"verdict": "not checked", "evidence": {}})
         result.expect(ledger, check["verdict"], "invalid" if _sum(counts, LOST) else "valid")
         for kind in (*ACKNOWLEDGED, *LOST, "duplicated", "wrong_contents"):
-            reported[kind] += (count := check["evidence"].get(kind) or 0)
-            result.expect(
-                f"{ledger}, {kind}", count, *(received(counts[kind]) if kind in ACKNOWLEDGED else [counts[kind]])
-            )
+            count = check["evidence"].get(kind) or 0
+            reported[kind] += count
+            if kind == "came_back":  # after a PUT that failed, the run can only list the object as not checked
+                count += check["evidence"].get("maybe_restored", 0)
+            allowed = received(counts[kind]) if kind in ACKNOWLEDGED else [counts[kind]]
+            result.expect(f"{ledger}, {kind}", count, *allowed)
         result.mismatches += [f"{ledger}, {kind}: none" for kind in ACKNOWLEDGED if counts.get(kind) == 0]
     true = sum(truth.counts.values(), Counter())
     if truth.counts:
@@ -69,12 +71,17 @@ def compare(
     has_lost = bool(_sum(true, LOST))
     if condition == LOSS and not has_lost:
         result.mismatches.append("the application lost nothing, so this case tested nothing")
-    raced = {name for name, check in checks.items() if check["verdict"] == "invalid" and re.fullmatch(races, name)}
-    result.expect("exit code", exit_code, 1 if has_lost or raced else 0)
-    if not has_lost:  # a known race must not hide another wrong answer
-        for name in sorted(checks.keys() - raced):
+    known = {
+        name: word
+        for pattern, word in truth.defects.items()
+        for name, check in checks.items()
+        if check["verdict"] == word and re.fullmatch(pattern, name)
+    }
+    result.expect("exit code", exit_code, 1 if has_lost or "invalid" in known.values() else 2 if known else 0)
+    if not has_lost:  # a known defect must not hide another wrong answer
+        for name in sorted(checks.keys() - known.keys()):
             result.expect(f"check {name}", checks[name]["verdict"], "valid", "not applicable")
-        result.verdict += " (races)" if raced else ""
+        result.verdict += " (defect)" if known else ""
     if condition != HEALTHY:
         result.expect("recovery", verdict["answers"]["recovery"]["value"], "yes")
     return result

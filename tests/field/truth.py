@@ -42,7 +42,7 @@ class _Object:
     #: Restored data hands out ids again. Their former owners then read this object while it is being edited.
     has_reused_id: bool
     edits: list[Call] = field(default_factory=list)
-    #: None after a DELETE without a reply.
+    #: None after a DELETE that may have taken effect.
     is_deleted: bool | None = False
     lost_edits: set[int] = field(default_factory=set)
 

@@ -25,7 +25,10 @@ APPLICATION = Application(
         "/swagger.v1.json",
         f"Basic {b64encode(b'tester:local-test-1').decode()}",
         options=("--skip", "/repos/*"),  # these run Git, and would take longer than all other cases together
-        races=r"race \S+ fields",
+        defects={
+            r"race \S+ fields": "invalid",
+            "ledger orgs": "unknown",  # a PATCH erases the texts that it omits, which may be intended
+        },
     ),
     truths=(Objects("labels", "/api/v1/orgs/[^/]+/labels", table("data/gitea.db", _LABELS)),),
 )

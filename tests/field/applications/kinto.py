@@ -33,7 +33,7 @@ APPLICATION = Application(
     env={"KINTO_STORAGE_URL": _URL, "KINTO_PERMISSION_URL": _URL},
     backup=f"pg_dump --clean -f backup {_URL}",
     restore=f"psql -Xq -v ON_ERROR_STOP=1 -f backup {_URL}",
-    api=Api("/v1/__api__", f"Basic {b64encode(b'tester:local-test-1').decode()}", races="race .*"),
+    api=Api("/v1/__api__", f"Basic {b64encode(b'tester:local-test-1').decode()}", defects={"race .*": "invalid"}),
     truths=(
         Objects("buckets", "/v1/buckets", partial(_objects, "bucket")),
         Objects("collections", "/v1/buckets/[^/]+/collections", partial(_objects, "collection")),
