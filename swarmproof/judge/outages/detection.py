@@ -259,6 +259,10 @@ def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
         is_delayed = wait.ending == Ending.SUCCEEDED and wait.last_s - wait.first_s < delay_s
         if wait.last_s < impact.begin_s - line.blur_s or is_delayed:
             continue
+        # A graceful stop can take minutes, and a brief wait in its middle is far from both the signal and the exit.
+        is_midway = impact.begin_s + HANGS_S < wait.sent_s and wait.last_s < impact.injected_s - HANGS_S
+        if is_midway and impact.fault.kind not in IN_TURN and wait.ending == Ending.SUCCEEDED and wait.took_s < HANGS_S:
+            continue
         is_first = wait.sent_s <= first_until_s
         is_soon = wait.sent_s <= impact.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf
         is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= impact.bound_s

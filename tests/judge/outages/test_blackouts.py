@@ -15,7 +15,9 @@ OFFSETS = [tenth / 10 + 0.003 for tenth in range(10)]
 Request = tuple[float, float, bool]
 
 
-def impact_of(offset_s: float, during: list[Request], *, has_history: bool = True, heal_s: float = HEAL_S) -> Impact:
+def impact_of(
+    offset_s: float, during: list[Request], *, has_history: bool = True, heal_s: float = HEAL_S, exit_s: float = 0
+) -> Impact:
     def ns(at_s: float) -> int:
         return int((1000 + offset_s + at_s) * 1e9)
 
@@ -27,6 +29,7 @@ def impact_of(offset_s: float, during: list[Request], *, has_history: bool = Tru
     latency = LatencyStore(None, ns(0), ns(END_S))
     latency.add(recorder.take())
     fault = FaultRecord(1, "kill", "db", "db", requested_ns=ns(KILL_S), took_effect=True, healed_ns=ns(heal_s))
+    fault.figures["exit_s"] = exit_s
     facts = {"load": {"start_ns": ns(0), "end_ns": ns(END_S), "users": 1}}
     history = UserHistory({"queue"}, np.array(rows, ROW)) if has_history else None
     return impacts_of([fault], latency, facts, history)[0]
@@ -62,3 +65,10 @@ def test_successes_during_the_fault_show_that_there_was_no_outage() -> None:
 def test_a_fault_between_two_close_successes_caused_no_outage() -> None:
     impact = impact_of(0.5, [(3.02, 3.025, True), (3.22, 3.225, True)], heal_s=3.25)
     assert (impact.outage_s, impact.recovery_s) == (0, 0)
+
+
+@pytest.mark.parametrize(("sent_s", "took_s", "is_outage"), [(4.5, 0.6, False), (4.2, 1.3, True), (6.5, 0.6, True)])
+def test_a_brief_wait_in_the_middle_of_a_graceful_stop_is_no_outage(sent_s, took_s, is_outage) -> None:
+    served = [(at_s, at_s + 0.005, True) for at_s in np.arange(3, 7.3, 0.1) if not sent_s <= at_s <= sent_s + took_s]
+    impact = impact_of(0.5, [*served, (sent_s, sent_s + took_s, True)], heal_s=7, exit_s=4)
+    assert (impact.outage_s > 0) == is_outage
