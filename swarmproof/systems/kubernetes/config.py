@@ -190,6 +190,9 @@ class KubernetesTable(TargetTableBase):
             preflight.require(self.definition, "swarmproof-new", [Permission("create", "secrets")])
             secret.read(self.definition.cluster)
             lines.append(f"  will copy the registry login {secret} into it")
+        unused = sorted(self.definition.ingresses.keys() - self.definition.used_ingresses.keys())
+        if unused and self.definition.is_fresh:
+            lines.append(f"  will leave out the Ingress {', '.join(unused)}, which the plan's `ingress` does not name")
         if self._unused_hooks:
             lines.append(
                 f"  will leave out the hooks that `helm install` does not run: {', '.join(self._unused_hooks)}"
