@@ -69,3 +69,9 @@ def test_the_reference_has_every_kind_of_target_and_every_key() -> None:
 def test_the_page_of_faults_has_every_column_of_the_outages() -> None:
     page = (ROOT / "docs/reference/faults.md").read_text(encoding="utf-8")
     assert [column for column in COLUMNS if f"`{column}`" not in page] == []
+
+
+def test_the_index_leads_to_every_page() -> None:
+    index = (ROOT / "docs/README.md").read_text(encoding="utf-8")
+    pages = (page.relative_to(ROOT / "docs").as_posix() for page in (ROOT / "docs").rglob("*.md"))
+    assert [page for page in pages if f"]({page})" not in index] == ["README.md"]
