@@ -24,9 +24,7 @@ from swarmproof.commands.cli import app
 from swarmproof.core import exit_codes
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge.claims import CLAIMS
-from swarmproof.judge.kinds import DEFAULT_KIND, KINDS, Kind, default_next_step
 from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
-from swarmproof.judge.questions import FAILING
 from swarmproof.records.workloads import KEYS, SPECS
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.load_tables import KubernetesTable, LoadTable, StageTable
@@ -37,10 +35,7 @@ from swarmproof.targets.tables import TABLES, ClusterTable
 ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs/reference/plans-and-cli.md"
 VERDICTS: Final = ROOT / "docs/reference/verdicts.md"
-_RULES_HEAD: Final = (
-    "| Kind | Question | What was observed | Explained by | Otherwise | Next step |\n|---|---|---|---|---|---|\n"
-)
-_KINDS_HEAD: Final = "| Kind | Question | If it failed | If it is unknown |\n|---|---|---|---|\n"
+_RULES_HEAD: Final = "| Kind | Question | What was observed | Explained by | Otherwise |\n|---|---|---|---|---|\n"
 
 MODELS: Final[dict[str, type[BaseModel]]] = {
     "Top level": Plan,
@@ -155,16 +150,11 @@ def main() -> None:
 
 
 def with_rules(text: str) -> str:
-    """Return verdicts.md with its tables of observations and next steps renewed from the judge's rules."""
+    """Return verdicts.md with its table of observations renewed from the judge's rules."""
     rows = []
     for kind, rule in {**RULES, "other": DEFAULT_RULE}.items():
         explanations = ["a fault"] * rule.by_fault + [f"`{name}`" for name in rule.tolerances]
-        next_step = default_next_step(kind, rule.effect) if rule.effect in FAILING else ""
-        rows.append((kind, rule.question, rule.meaning, ", ".join(explanations), rule.effect, next_step))
-    alike: dict[Kind, list[str]] = {}
-    for name, steps in {**KINDS, "other": DEFAULT_KIND}.items():
-        alike.setdefault(steps, []).append(name)
-    text = _with_table(text, _KINDS_HEAD, [(", ".join(names), *steps) for steps, names in alike.items()])
+        rows.append((kind, rule.question, rule.meaning, ", ".join(explanations), rule.effect))
     return _with_table(text, _RULES_HEAD, rows)
 
 

@@ -1,7 +1,7 @@
 """The kinds of finding that are no observations, and which findings are symptoms of which.
 
 A finding has the name of its check as its kind, unless the check or a doubt states a more specific one.
-The table in docs/reference/verdicts.md is generated from `KINDS` by `python -m scripts.reference`.
+A kind that can be UNKNOWN needs a row in docs/reference/unknown.md.
 """
 
 from typing import Final, NamedTuple

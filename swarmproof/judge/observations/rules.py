@@ -1,6 +1,7 @@
 """What each kind of observation means for the verdict, and the tolerances that a user can state.
 
 The table in docs/reference/verdicts.md is generated from `RULES` by `python -m scripts.reference`.
+A kind that is UNKNOWN also needs a row in docs/reference/unknown.md.
 """
 
 import difflib
