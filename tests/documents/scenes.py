@@ -38,6 +38,7 @@ class Scene(NamedTuple):
 
 ENVELOPE = Step("", "python -m swarmproof.servers.envelope --port 9000", stays="envelope listening on")
 TICKER = Step("", "python -m tests.documents.ticker_server 9000", stays="ticker listening")
+FILES = Step("", "python -u -m http.server 8080 --bind 127.0.0.1", stays="Serving HTTP")
 LOCUST = "locust -f locustfiles/envelope.py --headless"
 HOST = "--host tcp://127.0.0.1:9000"
 
@@ -59,6 +60,29 @@ SCENES = {
                 'swarmproof run shout.toml -u 50 --fault "kill shout @3s restart 500ms"',
                 'swarmproof run shout.toml -u 50 -t 7s --fault "kill shout @2s restart 200ms"',
                 ("it was killed by SIGKILL", "shout is back", "1 of 1 faults took effect"),
+            ),
+        ),
+    ),
+    "applications": Scene(
+        "docs/guides/applications.md",
+        (
+            Step("swarmproof run orders.toml", says=("acknowledged writes were lost",), code=1),
+            Step("", r"sed -i 's/log.write.*/&\n    log.flush()/' app.py"),
+            Step("swarmproof run orders.toml", says=("verdict VALID",)),
+        ),
+    ),
+    "http": Scene(
+        "docs/guides/http.md",
+        (FILES, Step("swarmproof run visitor.py --host http://127.0.0.1:8080 -u 3 -t 5s", says=("404",), code=1)),
+    ),
+    "script metrics": Scene(
+        "docs/guides/script-metrics.md",
+        (
+            FILES,
+            Step(
+                "swarmproof run pages.py --host http://127.0.0.1:8080 -u 3 -t 5s --threshold 'max{page size} < 100'",
+                says=("visit", "verdict THRESHOLD MISSED"),
+                code=4,
             ),
         ),
     ),
@@ -103,7 +127,7 @@ SCENES = {
     "data": Scene(
         "docs/guides/data.md",
         (
-            Step("", "python -u -m http.server 8080 --bind 127.0.0.1", stays="Serving HTTP"),
+            FILES,
             Step(
                 "locust -f shop.py --headless -u 3 -t 10s --host http://127.0.0.1:8080",
                 "locust -f shop.py --headless -u 3 -r 3 -t 4s --host http://127.0.0.1:8080",
@@ -441,6 +465,7 @@ ELSEWHERE = {
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",
     'pip install "git+$URL"': "downloads; .ci/fresh-install does it",
     "pip install './swarmproof[stores]'": "downloads; the lock installs them for the tests",
+    'pip install "git+${SWARMPROOF_GIT_URL:?}"': "tests/documents/test_workflows.py",
     "make shop": "a minute; tests/examples/test_shop.py runs its two plans",
     "ENGINE_DIR=/tmp/engine .ci/containers tests/systems/compose/test_shop.py -k lost-orders": "a CI job of its own",
     "swarmproof run postgres-async": "a minute; shorter: tests/end_to_end/test_postgres.py::"
@@ -459,7 +484,7 @@ ELSEWHERE = {
     'swarmproof run raft-failover -t 30s --fault "kill leader @10s restart 5s"': "the same, shorter: "
     "tests/running/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
     "swarmproof run raft-failover --workers 2": "tests/running/test_run.py::test_workers_share_the_load",
-    "swarmproof run envelope --rate 5000": "tests/running/test_run.py::"
+    "swarmproof run envelope --rate 500 -t 10s": "tests/running/test_run.py::"
     "test_an_open_load_says_what_became_of_its_arrivals",
     "swarmproof integration-test --bad-clients 200": "tests/commands/acceptance_tests/test_bad_clients.py::"
     "test_two_hundred_hostile_clients_attack_and_no_good_one_fails",
