@@ -150,6 +150,11 @@ SCENES = {
                 'swarmproof run store --host redis://127.0.0.1:6379 -u 5 -t 2s --claims "no lost writes"',
                 ("no acknowledged write is lost, as claimed",),
             ),
+            Step(
+                'swarmproof run store --host redis://127.0.0.1:6379 --rate 100 -t 10s --claims "no lost writes"',
+                'swarmproof run store --host redis://127.0.0.1:6379 --rate 100 -t 2s --claims "no lost writes"',
+                ("cleanup: removed", "verdict VALID"),
+            ),
         ),
         needs=("redis-server",),
     ),
@@ -483,7 +488,8 @@ ELSEWHERE = {
     "tests/systems/compose/test_own_compose_file.py::test_a_leader_kill_under_distributed_load_is_valid has one",
     'swarmproof run raft-failover -t 30s --fault "kill leader @10s restart 5s"': "the same, shorter: "
     "tests/running/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
-    "swarmproof run raft-failover --workers 2": "tests/running/test_run.py::test_workers_share_the_load",
+    "swarmproof run raft-failover --workers 2 --rate 100 -t 40s": "tests/running/test_run.py::"
+    "test_workers_share_the_load",
     "swarmproof run envelope --rate 500 -t 10s": "tests/running/test_run.py::"
     "test_an_open_load_says_what_became_of_its_arrivals",
     "swarmproof integration-test --bad-clients 200": "tests/commands/acceptance_tests/test_bad_clients.py::"
