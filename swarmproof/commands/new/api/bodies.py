@@ -146,6 +146,8 @@ class BodyBuilder:
 
         varied = set(filter(is_named, self._variable))
         added = [path for path, schema in list(self._absent.items()) if is_named(path) and self._can_add(path, schema)]
+        if not (varied or added):  # a broken foreign key often gets only a 500
+            varied = {path for path in self._variable if self._refer(path.rpartition(".")[2])}
         self._refused.update(varied)
         self._added.update(added[:_MAX_ADDED])
         return bool(varied or added)

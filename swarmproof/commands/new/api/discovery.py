@@ -10,7 +10,7 @@ from swarmproof.commands.new.api.bodies import BodyBuilder, Reference, path_memb
 from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.fixed_values import check_fixed_values
-from swarmproof.commands.new.api.identifiers import Made, edit_paths, has_twin, id_guesses
+from swarmproof.commands.new.api.identifiers import Made, described_ids, edit_paths, has_twin, id_guesses
 from swarmproof.commands.new.api.operations import Declared
 from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_member
 from swarmproof.commands.new.api.refusals import noun
@@ -56,7 +56,7 @@ class Discovery:
     def examine(self, candidate: Candidate) -> Found:
         """Add it to `results`, after what it needs."""
         if candidate not in self.results:
-            self._drafts[candidate] = Recipe.described(candidate, candidate.creates[0].endpoint, {})
+            self._drafts[candidate] = Recipe.described(candidate, described_ids(self._description, candidate))
             try:
                 self.results[candidate] = self._prove(candidate)
             except Unusable as error:
@@ -199,7 +199,8 @@ class Discovery:
         builder = BodyBuilder(self._description, declared.schema, refer, candidate.assigned, known)
         read_list = cache(partial(self._read_list, candidate))
         for _ in range(_MAX_BODIES):
-            recipe = self._drafts[candidate] = Recipe.described(candidate, declared.endpoint, builder.template())
+            recipe = replace(self._drafts[candidate], create=declared.endpoint, body=builder.template())
+            self._drafts[candidate] = recipe
             check_fixed_values(candidate, builder.fixed, read_list)
             values, reply = self._create(recipe)
             if reply.ok:

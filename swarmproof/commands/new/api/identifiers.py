@@ -11,11 +11,12 @@ from itertools import islice, product
 from typing import Any, Final, NamedTuple
 
 from swarmproof.commands.new.api.candidates import Candidate
+from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.operations import Declared
 from swarmproof.commands.new.api.recipe import Recipe
 from swarmproof.commands.new.api.refusals import is_name, noun, words
 from swarmproof.workloads.resources.api import Exchange
-from swarmproof.workloads.resources.documents import is_token, leaves, members, value_at
+from swarmproof.workloads.resources.documents import is_token, leaves, members, token, value_at
 from swarmproof.workloads.resources.endpoint import PLACEHOLDER, Endpoint
 from swarmproof.workloads.resources.ids import IdSource, Origin
 from swarmproof.workloads.resources.templates import parts_of
@@ -46,6 +47,20 @@ def id_guesses(candidate: Candidate, create: Exchange, listed_row: Callable[[], 
     sent = _id_members(candidate, create.sent, create.sent)
     yield from _guesses(candidate, Origin.SENT, {path: value for path, value in sent.items() if _is_unique(value)})
     yield from _guesses(candidate, Origin.LIST, _id_members(candidate, listed_row(), create.sent))
+
+
+def described_ids(description: Description, candidate: Candidate) -> dict[str, str]:
+    """Return the likeliest value for `id=` as long as no create has succeeded."""
+
+    def example(given: Any, depth: int) -> Any:
+        inner = description.schema(given)["properties"] if depth else {}
+        return {name: example(member, depth - 1) for name, member in inner.items()} or token()
+
+    try:
+        found = _id_members(candidate, example(candidate.creates[0].result, _MAX_DEPTH), None)
+    except Unusable:
+        found = {}
+    return next(_guesses(candidate, Origin.REPLY, found), dict.fromkeys(candidate.assigned, "id"))
 
 
 def _id_members(candidate: Candidate, document: Any, sent: Any) -> dict[str, Any]:

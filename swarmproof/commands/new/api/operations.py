@@ -68,6 +68,8 @@ class Declared:
     missing: tuple[str, ...] = ()
     #: Whether it declares any parameter in the query.
     has_query: bool = False
+    #: The unresolved schema of its response.
+    result: Any = field(default=None, repr=False)
 
 
 def parameters_of(description: Description, operation: Operation, *places: str) -> list[Node]:
@@ -118,13 +120,19 @@ class OperationReader:
                 missing.append(name)
             else:
                 sent[parameter["in"]][name] = value
-        offered = list(results(self._description, operation))
+        offered = results(self._description, operation)
         readable = sorted((kind for kind in offered if media.is_supported(kind) and "json" in kind), key=_preference)
         if readable and set(map(media.essence, offered)) != {media.JSON} and "accept" not in self._headers:
             sent["header"]["Accept"] = readable[0]
         endpoint = Endpoint(f"{operation.method} {path}", query=sent["query"], headers=sent["header"])
         has_query = any(one["in"] == "query" for one in parameters)
-        return Declared(endpoint, operation.path, missing=tuple(missing), has_query=has_query)
+        return Declared(
+            endpoint,
+            operation.path,
+            missing=tuple(missing),
+            has_query=has_query,
+            result=next(map(offered.get, readable), None),
+        )
 
     def with_body(self, operation: Operation, path: str, like: Node | None = None) -> list[Declared]:
         """Return at least one alternative, the likeliest first. `like` has the members of an update that names none."""

@@ -47,10 +47,10 @@ class Recipe:
     unchecked: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
-    def described(cls, candidate: Candidate, create: Endpoint, body: Mapping[str, Any]) -> "Recipe":
+    def described(cls, candidate: Candidate, ids: Mapping[str, str]) -> "Recipe":
         """Return what the description suggests, before anything is learned."""
         delete, listing = (given.endpoint if given else None for given in (candidate.delete, candidate.listing))
-        return cls(candidate, create, body, dict.fromkeys(candidate.assigned, "id"), delete, listing)
+        return cls(candidate, candidate.creates[0].endpoint, {}, ids, delete, listing)
 
     def without_delete(self) -> "Recipe":
         used = {*self.candidate.names, *(self.update.names if self.update else ())}

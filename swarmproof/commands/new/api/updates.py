@@ -7,7 +7,7 @@ from functools import cache, partial
 from itertools import groupby, islice
 from typing import Any, Final
 
-from swarmproof.commands.new.api.bodies import Refer, update_template
+from swarmproof.commands.new.api.bodies import Refer, Reference, update_template
 from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.fields import Editable, editable_fields
 from swarmproof.commands.new.api.identifiers import Made, edit_paths
@@ -188,9 +188,11 @@ class Updates:
         unchecked = self._unchecked(self._editable, "only another kind of update declares it")
         unchecked |= self._unchecked([update], f"a resource can have at most {MAX_FIELDS} fields")
         unchecked |= dict.fromkeys(ids, "it is the object's id")
+        links = [field.name for field in fields if isinstance(value_at(recipe.body, field.name), Reference)]
+        unchecked |= dict.fromkeys(links, "it refers to another object")
         late = [field.name for field in fields if field.values][self._affordable :]
         unchecked |= dict.fromkeys(late, _TOO_SLOW if self._affordable else "its values were not tried")
-        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in (*ids, *late)}
+        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in (*ids, *links, *late)}
         unchecked = {name: why for name, why in unchecked.items() if name not in kept}
         return replace(recipe, fields=tuple(kept.values()), unchecked=unchecked)
 

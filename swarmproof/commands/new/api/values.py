@@ -34,6 +34,8 @@ _BY_FORMAT: Final = {
     **dict.fromkeys(("json", "jsonstring"), ("{}",)),
     "jsonpointer": ("/a", "/b"),
 }
+#: A date or time with such a name gets later values than the others.
+_ENDS: Final = frozenset("end ended finish stop until till to out due deadline expire expiry expiration".split())  # noqa: SIM905
 #: The formats of numbers that are sent as strings.
 _NUMERIC: Final = frozenset({"int", "uint", "integer", "long", "bigint", "decimal", "double", "float", "number"})
 #: Examples are free to be commands, so only those with these characters are sent.
@@ -165,7 +167,10 @@ def _formatted(schema: Node, name: str) -> tuple[str, ...]:
     if words(name)[-1:] in (["color"], ["colour"]):
         return _BY_FORMAT["color"]
     is_encoded = "base64" in name.lower() or schema.get("contentEncoding") == "base64"
-    return _BY_FORMAT.get("byte" if is_encoded else format_of(schema), ())
+    found = _BY_FORMAT.get("byte" if is_encoded else format_of(schema), ())
+    if _ENDS.isdisjoint(map(singular, words(name))):
+        return found
+    return tuple(re.sub(r"^0(?=\d:)", "1", value).replace("-01-0", "-01-1") for value in found)
 
 
 def _shapes(schema: Node) -> Iterator[list[str]]:

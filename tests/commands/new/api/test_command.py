@@ -76,7 +76,7 @@ def test_parents_references_ids_and_refusals(app, other, tmp_path, capsys) -> No
     assert tomllib.loads((tmp_path / "plan.toml").read_text())["load"]["host"] == app.url
     assert '422 {"message": "the quarter is closed"}' in capsys.readouterr().out
     assert not any("webhooks" in path for _, path, *_ in app.requests)
-    assert len(app.requests) <= 45 * 4
+    assert len(app.requests) <= 50 * 4
     assert (app.objects, other.requests) == ({}, [])
 
 
@@ -227,6 +227,7 @@ def test_the_login_and_control_characters_reach_no_file_or_output(app, tmp_path,
 
 @pytest.mark.further
 def test_the_login_is_not_sent_to_the_host_of_a_description(app, other, tmp_path) -> None:
+    other.description = description(FOLDERS)
     new_api(other, tmp_path, host=app.url, headers=[LOGIN])
     assert [(path, headers.get("Authorization")) for _, path, _, headers in other.requests] == [("/openapi.json", None)]
 
@@ -241,6 +242,7 @@ def test_no_redirect_leads_to_another_host(app, other, tmp_path, redirected) -> 
 
 @pytest.mark.further
 def test_a_description_may_redirect_within_its_host_but_not_forever(app, tmp_path) -> None:
+    app.description = description(FOLDERS)
     app.intercept = lambda _, path, __: path == "/old" and (302, {}, {"Location": "/openapi.json"})
     new_api(f"{app.url}/old", tmp_path / "a")
     app.intercept = lambda *_: (302, {}, {"Location": "/old"})

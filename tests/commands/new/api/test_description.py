@@ -271,7 +271,7 @@ def test_a_refusal_adds_the_members_that_it_names_unless_they_are_dangerous() ->
     made = builder({"properties": properties | {"size": {"type": "integer"}}})
     assert made.template() == {"title": templates.TEXT}
     assert made.repair({"message": "due_date, email and place are required", "input": {"size": None}})
-    assert made.template() == {"title": templates.TEXT, "dueDate": "2031-01-02", "place": templates.TEXT}
+    assert made.template() == {"title": templates.TEXT, "dueDate": "2031-01-12", "place": templates.TEXT}
     assert not made.repair("email and place are invalid")
     assert "invalid" not in str(made.template())
 

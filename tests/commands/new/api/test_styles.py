@@ -13,7 +13,7 @@ from tests.commands.new.api.application import body, description, resource
 from tests.commands.new.api.conftest import serving
 from tests.commands.new.api.styles import TEXT, Library
 from tests.commands.new.api.test_clean_up import verdict_in
-from tests.commands.new.api.test_command import LOGIN, SECRET, declared, new_api, run_briefly
+from tests.commands.new.api.test_command import FOLDERS, LOGIN, SECRET, declared, new_api, run_briefly
 from tests.commands.new.elsewhere import run
 
 #: With a part of the declaration that each needs.
@@ -98,7 +98,7 @@ def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> Non
         assert not runs or any(name in line for line in verdict_in(tmp_path)["not_checked"])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("ignored_by", "argument"), [(["PATCH"], "fields"), (["POST", "PATCH"], "ignored")])
 def test_a_field_that_loses_edits_differs_from_one_that_no_longer_exists(tmp_path, ignored_by, argument) -> None:
     with serving(Library("sparse")) as app:
@@ -160,6 +160,32 @@ def test_a_patch_without_a_response_is_reported_and_the_put_is_used(tmp_path, ca
     assert "unproved  the PATCH of /books/{id}" in capsys.readouterr().out
 
 
+@pytest.mark.extended
+def test_a_reference_without_a_type_and_a_period_are_filled_in(app, tmp_path) -> None:
+    def refuse(method, path, sent):
+        is_pin = method == "POST" and "pins" in path
+        if is_pin and (f"/folders/{sent['folder']}/" not in app.objects or sent["startsAt"] >= sent["endsAt"]):
+            return 500, {}
+        return is_pin and sent.update(folder_id=sent["folder"], color="")
+
+    members = {"folder": {}} | dict.fromkeys(("endsAt", "startsAt"), TEXT | {"format": "date-time"})
+    app.description = description(FOLDERS | resource("/pins.json", "/pins/{id}.json", members, **members))
+    app.intercept = lambda method, path, sent: (
+        (200, []) if method == "GET" and "pins." in path else refuse(method, path, sent)
+    )
+    new_api(app, tmp_path)
+    pins = declared(tmp_path)["pins"]
+    assert ("'folder': folders.ref('id')" in pins["body"], "'folder'" in pins["unchecked"]) == (True, True)
+
+
+def test_an_unproved_declaration_has_the_described_id(app, tmp_path) -> None:
+    app.description = description(resource("/reports", "/reports/{reportID}"))
+    app.description["paths"]["/reports"]["post"]["responses"] = {"200": body(reportID=TEXT)["requestBody"]}
+    with pytest.raises(NewFilesError):
+        new_api(app, tmp_path)
+    assert 'id="reportID"' in (tmp_path / "locustfile.py").read_text()
+
+
 def test_no_write_goes_to_a_guessed_number(tmp_path) -> None:
     with serving(Library("read-by-label", "delete-by-label", "numbered")) as app:
         written = []
@@ -184,7 +210,7 @@ def test_a_location_that_names_the_object_of_another_is_not_believed(tmp_path) -
     assert (declared(tmp_path)["books"]["id"], app.books) == ("'list:id'", app.at_first)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_put_that_works_does_not_conceal_a_patch_that_fails(tmp_path) -> None:
     with serving(Library()) as app:
         app.intercept = lambda method, *_: method == "PATCH" and (500, {})
@@ -192,7 +218,7 @@ def test_a_put_that_works_does_not_conceal_a_patch_that_fails(tmp_path) -> None:
     assert declared(tmp_path)["books"]["update"] == "'PATCH'"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_schema_may_be_in_the_file_beside_the_description(tmp_path) -> None:
     with serving(Library()) as app:
         document = app.description()
