@@ -111,7 +111,7 @@ def unproved_lines(results: Sequence[Found], file: Path, lines: Mapping[Candidat
         (f"the {name} of ", found.recipe.candidate, why) for found in results for name, why in found.unused.items()
     ]
     shown = 0
-    for part, candidate, why in failures:
+    for part, candidate, why in failures[:FEW]:
         operations = filter(
             None, (*candidate.creates, candidate.read, *candidate.updates, candidate.delete, candidate.listing)
         )
@@ -125,6 +125,8 @@ def unproved_lines(results: Sequence[Found], file: Path, lines: Mapping[Candidat
             yield f"{_INDENT}edit     {edit}"
         else:
             yield f"unproved  {part}{candidate.item}: {why}; see {edit}"
+    if more := [f"{part}{candidate.item}" for part, candidate, _ in failures[FEW:]]:
+        yield f"unproved  {len(more)} more, with their reasons in {file}: {', '.join(more)}"
 
 
 def pace_lines(measured: Measured, pace: Pace) -> Iterator[str]:
