@@ -1,7 +1,8 @@
 """What became of a ledger's changes and deletions, and whether its users' reads were current."""
 
+from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from typing import Final
@@ -27,6 +28,9 @@ from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
 
 _NULL: Final = values_of(None)
+
+#: By field and digest, when the steps with that value began, in order.
+_Calls = dict[tuple[str, str], list[int]]
 
 
 class EntryAudit:
@@ -61,6 +65,8 @@ class EntryAudit:
         stale = {finding.key for finding in found if finding.kind == STALE_READS}
         self._numbers = {key: number for number, key in enumerate(entries.keys) if key in stale}
         self._shown_at = {key: self._last_reads(number) for key, number in self._numbers.items()}
+        #: By key, the edits and the reads. One entry can have very many stale reads.
+        self._uses: dict[str, tuple[_Calls, _Calls]] = {}
         found = self._with_losses_in_faults(found)
         self.findings: dict[str, list[Finding]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
@@ -220,18 +226,22 @@ class EntryAudit:
 
     def _last_shown_ns(self, stale: Finding) -> int:
         """Return when the last read began that showed the edit, and not a later edit with the same value."""
-        number, wanted = self._numbers[stale.key], (stale.field, digest_of(stale.written))
-        entry = self._entries[number]
+        if stale.key not in self._uses:
+            entry = self._entries[number := self._numbers[stale.key]]
+            sent = ((step, step.values) for step in entry.edits() if step.outcome != REFUSED)
+            self._uses[stale.key] = _calls_by_value(sent), _calls_by_value(self.values.reads_of(entry, number))
+        edits, reads = (calls[stale.field, digest_of(stale.written)] for calls in self._uses[stale.key])
+        resent = bisect_right(edits, stale.read.call_ns)
+        shown = bisect_left(reads, edits[resent]) if resent < len(edits) else len(reads)
+        return reads[shown - 1] if shown else 0
 
-        def has_value(values: Values | None) -> bool:
-            return any((name, digest_of(token)) == wanted for name, token in fields_of(values))
 
-        later = (step for step in entry.edits() if step.outcome != REFUSED and step.call_ns > stale.read.call_ns)
-        resent_ns = next((step.call_ns for step in later if has_value(step.values)), LARGEST)
-        reads = (step for step, values in self.values.reads_of(entry, number) if has_value(values))
-        return max(
-            (step.call_ns if step.kind == SAW else LARGEST for step in reads if step.call_ns < resent_ns), default=0
-        )
+def _calls_by_value(steps: Iterable[tuple[Step, Values | None]]) -> _Calls:
+    calls: _Calls = defaultdict(list)
+    for step, values in sorted(steps, key=lambda pair: (pair[0].kind == READ, pair[0].call_ns)):
+        for name, token in fields_of(values):
+            calls[name, digest_of(token)].append(LARGEST if step.kind == READ else step.call_ns)
+    return calls
 
 
 def _written(entry: Entry) -> dict[str, set[str]]:
