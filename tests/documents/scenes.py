@@ -443,6 +443,7 @@ ELSEWHERE = {
     "pip install './swarmproof[stores]'": "downloads; the lock installs them for the tests",
     "make shop": "a minute; tests/examples/test_shop.py runs its two plans",
     "ENGINE_DIR=/tmp/engine .ci/containers tests/systems/compose/test_shop.py -k lost-orders": "a CI job of its own",
+    "FIELD_DIR=/tmp/field .ci/field chroma nvim-ledger-loss": "a CI job of its own",
     "swarmproof run postgres-async": "a minute; shorter: tests/end_to_end/test_postgres.py::"
     "test_a_failover_loses_writes_unless_a_replica_has_to_have_them",
     "swarmproof up --disks raft": "not every machine can mount: tests/end_to_end/test_power.py::"
@@ -478,8 +479,6 @@ ELSEWHERE = {
     "--extra dev --extra controls --extra grpc --extra kubernetes --extra stores pyproject.toml "
     "-o requirements.lock": "asks a registry; that the lock is complete is "
     "tests/project/test_deployment.py::test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked",
-    "docker build -t registry.example.com/swarmproof:1 . && docker push registry.example.com/swarmproof:1": "needs a "
-    "registry; tests/systems/compose/test_own_compose_file.py builds the image",
     "kubectl --context staging label namespace shop swarmproof/faults=allowed": "needs a cluster; "
     "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
     "python -m benchmarks.against ../released --rounds 1": "minutes, and needs a second checkout",
