@@ -206,6 +206,7 @@ class OtherEvidence(JsonRecord):
     marks: Sequence[WriteMark] = ()
     unplanned_outages: Sequence[UnplannedOutage] = ()
     invariant: str | None = None
+    unchecked_fields: Sequence[str] = ()
     requests: Sequence[NameRecovery] = ()
     lost_writes: int = 0
     lost_at_least: bool = False

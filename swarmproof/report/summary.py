@@ -220,7 +220,10 @@ class _Writer:
         else:
             parts = [answer.sentence, died]
         if omitted := len(self._result.not_checked):
-            parts.append(f"{count(omitted)} {'things were' if omitted > 1 else 'thing was'} not checked (--details)")
+            fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]
+            named = f", including the field{'s' if fields[1:] else ''} {name_some(fields)}" if fields else ""
+            things = "things were" if omitted > 1 else "thing was"
+            parts.append(f"{count(omitted)} {things} not checked{named} (--details)")
         return "; ".join(filter(None, parts))
 
     def _is_too_short(self) -> bool:

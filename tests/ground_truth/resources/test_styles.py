@@ -10,6 +10,9 @@ import pytest
 import requests
 
 from swarmproof import Field
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import read_contents
+from swarmproof.report.summary import summary_of
 from swarmproof.workloads.resources.api import Api, Unproved
 from swarmproof.workloads.resources.listing import prove_list
 from swarmproof.workloads.resources.own_objects import Objects
@@ -107,7 +110,7 @@ def outcome(request, tmp_path_factory):
     with application() as url:
         load(HERE / "styled_users.py", folder, request.param, url, users=USERS, stop=signal.SIGINT)
         truth = json.loads(post(f"{url}/_truth"))
-    return json.loads((folder / "runs/latest/verdict.json").read_text()), truth
+    return json.loads((folder / "runs/latest/verdict.json").read_text()), truth, folder / "runs/latest"
 
 
 def ledger(outcome, name):
@@ -116,7 +119,7 @@ def ledger(outcome, name):
 
 @pytest.mark.parametrize("style", [*PLACES, "history-written"])
 def test_a_healthy_application_passes_with_nothing_left_out(outcome, style):
-    (verdict, truth), check = outcome, ledger(outcome, name := f"{style}-healthy")
+    (verdict, truth, _), check = outcome, ledger(outcome, name := f"{style}-healthy")
     evidence = check["evidence"]
     assert (check["verdict"], counts(check), evidence["unlisted"]) == ("valid", {}, 0), check["reason"]
     assert evidence["checked_updates"] == evidence["changes"] > 0
@@ -168,6 +171,7 @@ def test_what_was_not_checked_is_named(outcome):
     check = ledger(outcome, "paged-healthy")
     assert (check["verdict"], check["evidence"]["unlisted"] > 0) == ("valid", True)
     assert all(any(part in line for line in check["not_checked"]) for part in ("pages=", "due of paged-healthy"))
+    assert "alias-healthy.due" in summary_of(read_contents(RunDirectory.open(outcome[2]))).rows[-1].text
 
 
 def test_a_failed_proof_has_its_exchange_and_the_line_to_edit(outcome):
