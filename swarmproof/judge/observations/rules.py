@@ -434,6 +434,7 @@ RULES: Final[dict[str, Rule]] = {
         tolerances=("unchecked",),
         next_step="declare only fields that an update stores, or add --tolerate unchecked",
     ),
+    resources.RACE_ERRORS: Rule(DATA, "Requests of a race got a 5xx", NOTED, tolerances=("race-errors",)),
     resources.UNTRIED_RACE: Rule(
         DATA,
         "Too few pairs of a race counted",

@@ -3,7 +3,7 @@
 Each is a `resource` event whose value is a dict, and whose "note" is one of:
 
     plan      {"races": [...], "has_list": bool, "unchecked": [[field, why]], "source": "file:line", "edits_all": bool,
-              "ignored": [field]}, written before the load, so that a missing result is noticed
+              "ignored": [field], "upserts": bool}, written before the load, so that a missing result is noticed
     proof     the fields of `ResourceProof` that the checks rely on. If it has "places", the ledger's reads during the
               load have their values by place, and not by field
     failure   {"request", "reply", "status"}: the exchange at which the proof failed
@@ -65,6 +65,7 @@ ETAG_RACE: Final = "etag"
 RACE_KINDS: Final = {FIELD_RACE: "field race", DELETE_RACE: "delete race", ETAG_RACE: "etag race"}
 UNCHECKED_PART: Final = "unchecked part"
 UNPROVED_EDITS: Final = "unproved edits"
+RACE_ERRORS: Final = "race errors"
 UNTRIED_RACE: Final = "untried race"
 #: Fewer overlapping pairs without a finding are no pass. So many find a race of 15 % with a probability of 96 %.
 MIN_PAIRS: Final = 20

@@ -17,6 +17,7 @@ from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field, as_fields
 from swarmproof.workloads.resources.resource import EditedResource
 from swarmproof.workloads.resources.routes import Ids, Routes, as_endpoint
+from swarmproof.workloads.resources.templates import TEXT, UUID, parts_of
 
 #: Of one user and one resource. Each of them costs a final read and a deletion.
 MAX_OBJECTS: Final = 20
@@ -78,7 +79,9 @@ class MixedLoad:
         objects = Objects(routes, body, parent, as_fields(fields), bool(delete), self._clean_up.existing)
         more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": lambda: body, **more}
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
-        more |= endpoints
+        # These never repeat, and an upsert by a constant fails the proof.
+        generated = filter(callable, parts_of([body, create.query, create.headers]))
+        more = {"upserts": any(part not in (TEXT, UUID) for part in generated), **more, **endpoints}
         objects.name = EditedResource(path, create=create, id=id, fields=fields, parent=parents, **more).name
         self._clean_up.add(objects.name, routes)
         self._resources.append(objects)

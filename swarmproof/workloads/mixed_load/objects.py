@@ -11,6 +11,8 @@ from gevent.lock import RLock
 from locust.clients import HttpSession
 from locust.exception import RescheduleTask
 
+from swarmproof.core.redaction import redact
+from swarmproof.records.plain_text import printable
 from swarmproof.workloads.resources.api import Exchange
 from swarmproof.workloads.resources.documents import MISSING, token, value_at
 from swarmproof.workloads.resources.edits import Edits
@@ -71,6 +73,7 @@ class Objects:
             raise ValueError(f"{path}: parent= must be the resource whose path has the placeholders of create=")
         self._shared: Created | None = None
         self._lock = RLock()
+        self._has_had_id = self._has_lacked_id = False
         #: In turn, so that a short test edits each one.
         self._edited = itertools.cycle(self.fields)
         in_body = [part for part in parts_of(self.body) if isinstance(part, Placeholder)]
@@ -101,6 +104,8 @@ class Objects:
         return values
 
     def create(self, client: Any) -> Created | None:
+        if self._has_lacked_id and not self._has_had_id:  # id= is wrong, so nothing can be deleted
+            return None
         routes, values = self.routes, self.scope(client)
         inherited = _texts_in(values)
         if routes.chosen:
@@ -115,7 +120,12 @@ class Objects:
         if ids is None and routes.needs_list:  # the reader looks for it after the load
             return None
         if ids is None:
-            raise ValueError(f"the response to {routes.create.route} has no usable id")
+            if not self._has_lacked_id:
+                warning = f"warning: objects of {routes.create.route} are left behind, because the response has no id"
+                print(printable(redact(f"{warning}; check id=: {reply}")), flush=True)
+            self._has_lacked_id = True
+            return None
+        self._has_had_id = True
         values |= ids
         self.existing[path := routes.item_path(values)] = self.name
         edits = Edits(values, body)

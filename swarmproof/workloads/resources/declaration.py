@@ -36,6 +36,8 @@ class Declaration:
     source: str = ""
     #: The script edits every field, if the test lasts long enough.
     edits_all: bool = False
+    #: A create may return an existing object.
+    upserts: bool = True
 
     @property
     def has_list(self) -> bool:

@@ -103,10 +103,12 @@ class Endpoint:
 
     @property
     def method(self) -> str:
+        """That of `route`."""
         return self.route.partition(" ")[0]
 
     @property
     def path(self) -> str:
+        """That of `route`; empty if it has none."""
         return self.route.partition(" ")[2]
 
     @property
@@ -121,10 +123,12 @@ class Endpoint:
 
     @property
     def is_whole(self) -> bool:
+        """Whether an update must send all fields."""
         return self.method == "PUT" if self.replaces is None else self.replaces
 
     @property
     def is_form(self) -> bool:
+        """Whether the body is URL-encoded."""
         return media.essence(self.media_type) == media.FORM
 
     @property
@@ -133,6 +137,7 @@ class Endpoint:
         return self.method == "PATCH" and media.essence(self.media_type) == media.JSON_PATCH
 
     def at(self, path: str) -> "Endpoint":
+        """Return a copy with that path."""
         return replace(self, route=f"{self.method} {path}")
 
     def request(self, values: Mapping[str, Any], body: Any = None, *, path: str = "") -> Request:

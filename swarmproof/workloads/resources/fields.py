@@ -41,6 +41,7 @@ class Field:
 
     @property
     def in_update(self) -> str:
+        """Its dotted path in an update."""
         return self.update or self.name
 
     def may_be_at(self, path: str) -> bool:

@@ -54,7 +54,7 @@ class ResourceProofs(ResourceStep):
             unchecked = [[redact(name), redact(why)] for name, why in declared.unchecked.items()]
             plan = {"races": races, "has_list": declared.has_list, "unchecked": unchecked, "source": declared.source}
             plan |= {"ignored": list(map(redact, declared.ignored)), "edits_all": declared.edits_all}
-            auditor.note(notes.PLAN, **plan, has_links=True)
+            auditor.note(notes.PLAN, **plan, upserts=declared.upserts, has_links=True)
 
     def read(self) -> None:
         for auditor in self.auditors.values():

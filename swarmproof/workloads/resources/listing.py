@@ -116,7 +116,9 @@ def prove_list(objects: "Objects") -> Endpoint:
     try:
         rows = rows_of(objects.send, routes, subject.values, _MAX_SEARCHED_PAGES)
         if not any(str(row_id(routes, row)) == wanted for row in rows):
-            raise Unproved("the list does not show a new object", objects.send(routes.listing.request(subject.values)))
+            raise Unproved(
+                "the list has no row with a new object's id", objects.send(routes.listing.request(subject.values))
+            )
     finally:
         objects.delete(subject.path)
     return routes.listing

@@ -155,5 +155,5 @@ class Objects:
 
 def _likely_id(reply: Exchange) -> str:
     """Return the value of `id=` to suggest, or ""."""
-    paths = [path for path, _ in members(reply.document) if path.endswith(".id")]
+    paths = [path for path, _ in members(reply.document) if path.endswith((".id", "_id", "Id", "ID"))]
     return '"header:Location"' if reply.location else redact(json.dumps(min(paths, key=len))) if paths else ""

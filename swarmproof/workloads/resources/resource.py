@@ -34,6 +34,7 @@ class Resource:
     create, "header:Location", "sent:name" or "list:id"; for several placeholders, a list or dict of them. With
     `create="PUT /notes/{id}"` the client chooses it. Each request can also be given as an `Endpoint`.
     `ignored` names fields whose edits are known to succeed without effect, which the verdict then mentions.
+    `upserts=False` says that no create of the script returns an existing object, so that a repeated id shows a loss.
 
     swarmproof creates objects of its own, to prove what it relies on and for the races. `example()` returns a body for
     one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the
@@ -69,6 +70,7 @@ class Resource:
         within: str | float | timedelta | None = None,
         refused: int | Iterable[int] = (),
         races: bool = True,
+        upserts: bool = True,
         name: str | None = None,
         parent: "Mapping[str, str | Resource] | None" = None,
         removed_by: Sequence[str] = (),
@@ -85,6 +87,8 @@ class Resource:
             _check_ignored(ignored, [*reasons, *(field.name for field in checked)])
             if not isinstance(races, bool):
                 raise TypeError("races= is True or False")
+            if not isinstance(upserts, bool):
+                raise TypeError("upserts= is True or False")
             if scope is None:
                 routes.check_placeholders()
             check_function("list", lister, "client")
@@ -103,7 +107,7 @@ class Resource:
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
         ledger.harmless = tuple(harmless)
         source = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
-        details = reasons, tuple(ignored), source, self._edits_all
+        details = reasons, tuple(ignored), source, self._edits_all, upserts
         register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *effects, *details))
         watch_clients()
         mail()

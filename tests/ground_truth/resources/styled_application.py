@@ -2,7 +2,8 @@
 
 The defects: `lossy` loses, rewinds and copies one object each when all users are done, and `racy` writes back whole
 rows. `drops` ignores every edit of `body`, and `flaky` those of the load. `forgets` drops every third create,
-and the list of `unsteady` fails during the load. POST /_truth returns what happened.
+and the list of `unsteady` fails during the load. `reuses` overwrites an object, and answers 200.
+POST /_truth returns what happened.
 """
 
 import itertools
@@ -121,7 +122,12 @@ class Handler(BaseHTTPRequestHandler):
             for name, table in TABLES.items() if len(DONE) == int(self.query["users"]) else ():
                 damage(name, table)
         rows = {name: len(table) for name, table in TABLES.items()}
-        return 200, {"damage": {name: +counts for name, counts in DAMAGE.items()}, "rows": rows, "refused": +REFUSED}
+        return 200, {
+            "damage": {name: +counts for name, counts in DAMAGE.items()},
+            "rows": rows,
+            "done": len(DONE),
+            "refused": +REFUSED,
+        }
 
     def answer(self, key):
         style, method = self.style, self.command
@@ -171,6 +177,13 @@ class Handler(BaseHTTPRequestHandler):
             require(self.headers["Idempotency-Key"] not in {None, *KEYS})
             KEYS.add(self.headers["Idempotency-Key"])
             self.added["Location"] = f"/outer/{self.name}/{note.key}?version=2"
+        if self.defect == "reuses":
+            earlier = [other.key for other in self.table.values() if other.is_of_load]
+            if note.is_of_load and earlier and "X-Last" in self.headers:
+                note.key, note.is_of_load = earlier[0], False
+                DAMAGE[self.name]["lost"] += 1
+            self.table[note.key] = note
+            return 200, self.shown(note)
         if not (self.defect == "forgets" and note.is_of_load and next(FORGETS)):
             self.table[note.key] = note
         return 201, None if self.style in ("location", "listed", "put") else self.shown(note)

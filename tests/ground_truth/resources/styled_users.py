@@ -1,5 +1,6 @@
 """A mixed load on all styles, and a few requests that are written by hand."""
 
+import os
 import uuid
 from pathlib import Path
 
@@ -7,11 +8,12 @@ import gevent
 
 from swarmproof import Resource
 from swarmproof.workloads.mixed_load import TEXT, MixedLoad, MixedLoadUser
-from tests.ground_truth.resources.styles import LAPS, NAMES, RACED, SECRET, USERS, arguments
+from tests.ground_truth.resources.styles import LAPS, NAMES, RACED, SECRET, USERS, arguments, way_of
 
 api = MixedLoad("/api")
 raced = {f"{style}-{defect}" for style in (*RACED, "named", "alias") for defect in ("healthy", "racy")}
-for name in NAMES:
+names = [name for name in NAMES if way_of(name) == os.environ["WAY"]]
+for name in names:
     api.resource(**arguments(name), races=name in raced, unchecked={"due": "it is a date"})
 tenants = api.parent("/tenants/{id}", create="POST /tenants", body={"title": TEXT})
 api.resource(**arguments("child") | {"body": {"title": TEXT, "tenant": tenants.ref()}}, races=False, ignored=["pinned"])
@@ -34,8 +36,9 @@ class Author(MixedLoadUser):
             for _ in range(2):
                 self.client.patch(path := f"/{notes.name}/{created['data']['id']}", json={"title": notes.text()})
                 self.client.get(path)
-        for _ in range(LAPS * (len(NAMES) + 1)):
+        for _ in range(LAPS * (len(names) + 1)):
             self.take_turn()
-        self.client.post(f"/_done?users={USERS}")
+        if self.client.post(f"/_done?users={USERS}").json()["done"] == USERS:
+            self.client.post("/api/plain-reuses", json={"title": TEXT()}, headers={"X-Last": "1"})
         Path(f"done-{uuid.uuid4()}").touch()
         gevent.sleep(3600)

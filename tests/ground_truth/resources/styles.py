@@ -12,9 +12,17 @@ RACED = ("wrapped", "jsonapi", "location", "patch", "form", "sparse")
 NAMES = [f"{style}-{defect}" for style in PLACES for defect in ("healthy", "lossy")]
 NAMES += [f"{style}-racy" for style in RACED]
 NAMES += ["sparse-drops", "sparse-flaky", "echo-flaky", "paged-healthy", "listed-forgets", "listed-unsteady"]
-NAMES += ["unedited-drops"]
+NAMES += ["unedited-drops", "plain-reuses", "wrapped-noid"]
+#: The styles whose healthy, lossy and racy forms run with workers. The others run in one process.
+WITH_WORKERS = ("wrapped", "named", "listed", "history", "renamed")
 USERS, LAPS = 2, 8
 SECRET = "hunter2hunter2"
+
+
+def way_of(name):
+    style, *_, defect = name.split("-")
+    is_usual = style in PLACES and defect in ("healthy", "lossy", "racy")
+    return "one" if is_usual and style not in WITH_WORKERS else "workers"
 
 
 def _fields(create="", update=""):
@@ -27,7 +35,7 @@ def arguments(name):
     create, listing = f"POST /{name}", f"GET /{name}"
     accept, version = {"headers": {"Accept": JSON_API}}, {"query": {"version": 2}}
     styles = {
-        "wrapped": {"id": "data.id", "list": Endpoint(listing, pages=Pages("page"))},
+        "wrapped": {"id": "id" if name.endswith("noid") else "data.id", "list": Endpoint(listing, pages=Pages("page"))},
         "unedited": {"fields": [*(f"text{number}" for number in range(USERS * LAPS)), "body"]},
         "echo": {"id": "data.id"},
         "history": {"id": "data.id"},

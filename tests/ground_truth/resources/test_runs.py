@@ -131,6 +131,7 @@ def test_an_object_that_is_lost_in_a_race_is_named(outcome):
 def test_the_server_errors_of_a_race_are_counted(outcome):
     errors = [evidence_of(outcome, f"race contended {race}")["errors"] for race in ("fields", "delete")]
     assert sum(errors) == outcome[1]["errors"]["contended"] > 0
+    assert ("race errors", "contended") in [(found["kind"], found["subject"]) for found in outcome[0]["observations"]]
     assert evidence_of(outcome, "race etag-login fields")["errors"] == 0
 
 

@@ -278,6 +278,9 @@ def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
         check.reason = f"{name}: {violation} in {grouped(violations)} of {counted}, without a fault"
         check.evidence |= {"requests": [first, second], "result": outcome, "waiver": waiver}
         check.observations = (Observation(kind, name, check.reason),)
+    elif errors > busy:
+        text = f"{name}: {plural(errors, 'request')} got a 5xx in the race of {subject}"
+        check.observations = (Observation(notes.RACE_ERRORS, name, text),)
     if lost := result.get("lost"):  # no waiver of a race covers this
         text = f"an object was created and never deleted, but is gone, so a write was lost or the login ended: {lost}"
         check.evidence["lost_object"] = lost

@@ -202,9 +202,10 @@ class _Narrowing:
                 facts.suspects[path.key] = _MISREAD
             is_doubtful, _, why = min(path.removals)
             self._release(path, why, is_doubtful=is_doubtful)
-        if path.key not in facts.released and path.may_be_upserted():
+        if path.key not in facts.released and facts.plan.get("upserts", True) and path.may_be_upserted():
             facts.doubt = Advised(
-                f"two creates returned {path.key}", "if a create is an upsert, send new names, as from text()"
+                f"two creates returned {path.key}",
+                "if a create is an upsert, send new names, as from text(); if not, pass upserts=False",
             )
         if moving and any(only_fields(step.values, moving) for step in path.steps if step.kind == CHANGE):
             self._release(path, "a field that moves the object was sent")
