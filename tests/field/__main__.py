@@ -18,7 +18,7 @@ from tests.field.comparison import Result
 _CASE_TIMEOUT_S = 900
 #: The case has only a loopback, and its processes end when this one does.
 _ISOLATED = ("setpriv", "--pdeathsig=KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child")
-_ROW = "{:28}{:9}{:12}{:17}{:>10}{:>14}{:>8}{:>9}  {}"
+_ROW = "{:28}{:9}{:12}{:18}{:>10}{:>14}{:>8}{:>9}  {}"
 
 
 def _run(case: Case, place: Path) -> tuple[Result, float]:

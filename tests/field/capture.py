@@ -6,9 +6,7 @@ Every client here waits for its reply, so an exchange ends when the client sends
 
 import socket
 import struct
-import time
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from tests.field.marking.sitecustomize import USER_MARK
 
@@ -18,7 +16,6 @@ _FIN, _SYN, _RST = 1, 2, 4
 #: Holds all packets of a run, however late they are read.
 _BUFFER_BYTES = 256 << 20
 _MAX_PACKET_BYTES = 1 << 17
-_IDLE_S = 0.2
 
 
 @dataclass
@@ -27,7 +24,6 @@ class Exchange:
     reply: bytes = b""
     #: Whether Locust's HTTP client sent it.
     is_marked: bool = False
-    at_s: float = field(default_factory=time.monotonic)
     #: The next one on its connection.
     successor: "Exchange | None" = None
 
@@ -39,20 +35,20 @@ class Capture:
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM)
         self._socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
         self._socket.bind(("lo", _ETH_P_IP))
-        self._socket.settimeout(_IDLE_S)
         #: By the client's port, its latest exchange; by both ports, the next sequence number.
         self._latest: dict[int, Exchange] = {}
         self._expected: dict[tuple[int, int], int] = {}
 
-    def until_idle(self) -> Iterator[Exchange]:
-        """Yield each exchange when its reply begins."""
+    def newly_answered(self) -> list[Exchange]:
+        """Read all packets that wait, and return the exchanges whose replies have begun in them."""
+        found = []
         while True:
             try:
-                packet = self._socket.recv(_MAX_PACKET_BYTES)
-            except TimeoutError:
-                return
+                packet = self._socket.recv(_MAX_PACKET_BYTES, socket.MSG_DONTWAIT)
+            except BlockingIOError:
+                return found
             if packet[9] == socket.IPPROTO_TCP and (answered := self._add(packet)):
-                yield answered
+                found.append(answered)
 
     def close(self) -> None:
         with self._socket:

@@ -28,6 +28,8 @@ from tests.field.truth import Rows
 HERE = Path(__file__).resolve().parent
 API, LEDGER, STOCK = "api", "ledger", "stock"
 _START_TIMEOUT_S = 120
+#: Well below the 0.4 s that final reads take at least.
+_POLL_S = 0.05
 #: When the backup is made, as a share of the time until the kill. Writes on both sides of it are needed.
 _BACKUP_AT = 0.6
 _START = """\
@@ -79,7 +81,7 @@ def _start_application() -> None:
     while process.poll() is None and time.monotonic() < deadline_s:
         with contextlib.suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", PORT)):
             return
-        time.sleep(0.1)
+        time.sleep(_POLL_S)
     sys.exit("the application did not start; see application.log")
 
 
@@ -116,16 +118,19 @@ def _watch(case: Case, process: subprocess.Popen[bytes], capture: Capture) -> di
     stored: dict[str, Rows] = {}
     is_outdated = has_ended = False
     while not has_ended:
+        time.sleep(_POLL_S)
         has_ended = process.poll() is not None
-        for exchange in capture.until_idle():
-            if application.decode(exchange):
-                began_s, is_outdated = began_s or exchange.at_s, True
-                if backup_s and exchange.at_s > began_s + backup_s:
-                    _shell(application.backup)
-                    backup_s = None
-            elif is_outdated and application.api:  # the final reads may have begun, and the clean-up follows them
-                with contextlib.suppress(sqlite3.OperationalError):  # it is being restored or recovered
-                    stored, is_outdated = _stored(application), False
+        calls = [application.decode(exchange) for exchange in capture.newly_answered()]
+        if any(calls):
+            began_s, is_outdated = began_s or time.monotonic(), True
+        if backup_s:
+            if began_s and time.monotonic() > began_s + backup_s:
+                _shell(application.backup)
+                backup_s = None
+        elif application.api and is_outdated and calls and not calls[-1]:
+            # That was no user's request, so the final reads may have begun. The clean-up follows them.
+            with contextlib.suppress(sqlite3.OperationalError):  # it is being restored or recovered
+                stored, is_outdated = _stored(application), False
     return stored if application.api else _stored(application)
 
 
