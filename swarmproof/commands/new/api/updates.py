@@ -111,7 +111,19 @@ class Updates:
         while trial.proof.ok and ((recipe := self._revised(trial)) != trial.recipe or is_vetting):
             trial, is_vetting = self._prove(recipe, False), False
         unused = {UPDATE: self._why_not} if self._why_not and not trial.recipe.fields else {}
-        return Found(trial.recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused | self._unanswered)
+        recipe = replace(trial.recipe, unchecked={**self._other_methods(trial.recipe), **trial.recipe.unchecked})
+        return Found(recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused | self._unanswered)
+
+    def _other_methods(self, recipe: Recipe) -> dict[str, str]:
+        """A resource has one update. Return the reason for each other method that the description has."""
+        methods = list(dict.fromkeys(update.endpoint.method for update in self._editable))
+        if recipe.update is None:
+            return {}
+        place = methods.index(used := recipe.update.method)
+        failed = dict.fromkeys(methods[:place], f"it did not work, so the load sends {used}")
+        return failed | {
+            other: f"the load sends only {used}; to test it, set update='{other}'" for other in methods[place + 1 :]
+        }
 
     def _best_trial(self, made: Made) -> Trial | None:
         """A PUT that works must not conceal a PATCH that fails or loses edits, so it follows only a refusal."""

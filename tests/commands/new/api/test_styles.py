@@ -93,7 +93,7 @@ def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> Non
         assert not runs or run_briefly(tmp_path, "-t", "2s").returncode == 0
     books, said = declared(tmp_path)["books"], capsys.readouterr().out
     assert set(re.findall(r"'(\w+)'", books["fields"])) == app.members.keys() - {"email", "isbn"}
-    for name in ("email", "isbn"):
+    for name in ("email", "isbn", "PUT"):
         assert f"{name}: {ast.literal_eval(books['unchecked'])[name]}" in said
         assert not runs or any(name in line for line in verdict_in(tmp_path)["not_checked"])
 
