@@ -14,8 +14,8 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
-    list      {"strangers": [{field: digest}], "problem", "present", "shown"}: the listed objects that no create is
-              known to have made; and of the objects that the final read found, how many it shows with a unique text
+    list      {"strangers": [{field: digest}], "paths", "problem", "present", "shown"}: the listed objects that no
+              create is known to have made; and how many of the final read's objects it shows with a unique text
 """
 
 from typing import Any, Final, NamedTuple

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 from urllib.parse import quote
 
+from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import digest_of, token_of
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadError, describe
@@ -46,7 +47,8 @@ def record_list(auditor: Auditor) -> None:
     if auditor.present and known.isdisjoint(listed):  # its rows may have other ids than the paths
         strangers.clear()
     counts = {"present": len(auditor.present), "shown": sum(ids.get(key) in comparable for key in auditor.present)}
-    auditor.note(notes.LIST, strangers=list(strangers.values()), problem=problem, **counts)
+    paths = [redact(routes.item.replace(f"{{{routes.names[-1]}}}", name)) for name in strangers]
+    auditor.note(notes.LIST, paths=paths, strangers=list(strangers.values()), problem=problem, **counts)
 
 
 def _rows(auditor: Auditor, objects: list[dict[str, str]]) -> Iterator[Any]:

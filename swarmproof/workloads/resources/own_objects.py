@@ -58,6 +58,8 @@ class Objects:
         self.deletes_in_vain = False
         #: An object may exist that is not yet in `alive`.
         self.is_creating = False
+        #: The latest request that got no response.
+        self.unanswered: Exchange | None = None
 
     def send(self, request: Request) -> Exchange:
         """Send a request, and repeat it after a failure that may pass."""
@@ -68,6 +70,8 @@ class Objects:
                 break
             time.sleep(pause_s)
             reply = self.api.exchange(request)
+        if not reply.status:
+            self.unanswered = reply
         return reply
 
     def create(self) -> Object:
@@ -97,7 +101,9 @@ class Objects:
         self._values[path] = values
         read = self.read(path, lambda one: one.status == 200)
         if read.status != 200 or not is_object(read.document):
-            raise Unproved("a new object cannot be read as JSON", read, "check id= and the path")
+            late = ", and that all replicas share their data; if new objects appear late, pass within="
+            advice = "check id= and the path" + (late if read.status == 404 else "")
+            raise Unproved("a new object cannot be read as JSON", read, advice)
         if routes.shows_other(read.document, values) or not self._is_same(reply, read.document):
             raise Unproved("the id leads to another object", read, "check id=")
         self.alive.append(path)

@@ -41,6 +41,8 @@ NOT_ABSENT: Final = "a deleted object does not look absent"
 
 #: It fits a signed 32-bit column.
 _FAR_ID: Final = 2_147_480_021
+#: An edit without effect is sent so many more times, to tell a field that loses some edits from one that takes none.
+_REPEATS: Final = 2
 _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
 
 
@@ -70,6 +72,8 @@ class ResourceProof:
     #: The dropped fields whose update succeeded without effect, and those whose update moved the object.
     ignored_by_update: list[str] = field(default_factory=list)
     moving: list[str] = field(default_factory=list)
+    #: The fields of which an edit took effect only when it was repeated.
+    unreliable: list[str] = field(default_factory=list)
     #: The kept fields that a create was given and did not store as given.
     ignored_by_create: list[str] = field(default_factory=list)
     #: The status of reading a deleted object. With 200, `deleted_marker` has the flags and times that a deletion
@@ -119,6 +123,8 @@ def prove_resource(objects: Objects, fields: Sequence[str | Field], *, vet_value
         result.operations += [CREATE, READ]
         _UpdateProver(objects, result, subject, as_fields(fields)).prove(control, vet_values=vet_values)
         _DeleteProver(objects, result).prove(subject, control)
+        if objects.unanswered and not vet_values:  # what a fault has interrupted says nothing about the application
+            raise Unproved("", objects.unanswered)
     except Unproved as error:
         result.failure, result.failure_status = error.args[0], error.reply.status
         result.failure_exchange = error.reply.transcript()
@@ -230,7 +236,7 @@ class _UpdateProver:
         if self._current(item) != held:
             raise _Dropped(f"a {reply.method} of {other.name} changed it", reply)
 
-    def _try_edit(self, item: Field, if_match: str = "") -> None:
+    def _try_edit(self, item: Field, if_match: str = "", repeats: int = _REPEATS) -> None:
         """Send the field's next value. Raises _Dropped."""
         result, subject, name = self._result, self._subject, item.name
         before, value = subject.read, item.after(self._current(item))
@@ -250,6 +256,10 @@ class _UpdateProver:
         if name not in result.accepted:
             result.accepted.append(name)
         if not self._shows(item, read, value):
+            if repeats:
+                self._try_edit(item, if_match and read.etag, repeats - 1)
+                result.unreliable.append(name)
+                return
             result.ignored_by_update.append(name)
             why = f"{reply.method} returned {reply.status}, but the value did not read back"
             if elsewhere := places_of(value, read.document):

@@ -203,6 +203,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.defect == "drops" or (self.defect == "flaky" and "X-Load" in self.headers):
             changes.pop("body", None)
         changes.pop("ignored", None)
+        if self.defect == "once" and len(note.edits) == 1 and not note.is_of_load:
+            changes.clear()
         if self.defect == "resets":
             changes.setdefault("done", False)
         values = ({} if self.command == "PUT" else note.values) | changes

@@ -12,7 +12,7 @@ RACED = ("wrapped", "jsonapi", "location", "patch", "form", "sparse")
 NAMES = [f"{style}-{defect}" for style in PLACES for defect in ("healthy", "lossy")]
 NAMES += [f"{style}-racy" for style in RACED]
 NAMES += ["sparse-drops", "sparse-flaky", "echo-flaky", "paged-healthy", "listed-forgets", "listed-unsteady"]
-NAMES += ["unedited-drops", "plain-reuses", "wrapped-noid"]
+NAMES += ["unedited-drops", "plain-reuses", "wrapped-noid", "plain-once"]
 #: The styles whose healthy, lossy and racy forms run with workers. The others run in one process.
 WITH_WORKERS = ("wrapped", "named", "listed", "history", "renamed")
 USERS, LAPS = 2, 8

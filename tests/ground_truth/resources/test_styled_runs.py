@@ -58,7 +58,7 @@ def test_a_healthy_application_passes_with_nothing_left_out(outcome, style):
 def test_the_counts_equal_the_damage(outcome, style):
     check = ledger(outcome, name := f"{style}-lossy")
     assert (check["verdict"], counts(check)) == ("invalid", outcome[1]["damage"][name]), check["reason"]
-    assert check["evidence"]["left_behind"] == 0
+    assert check["evidence"]["left_behind"] == (0 if "written" in name else outcome[1]["rows"][name])
 
 
 @pytest.mark.parametrize("style", RACED)
@@ -72,7 +72,9 @@ def test_the_delete_race_is_tried(outcome, style):
     assert check_named(outcome[0], f"race {style}-healthy delete")["verdict"] == "valid"
 
 
-@pytest.mark.parametrize("name", ["sparse-drops", "sparse-flaky", "echo-flaky", "listed-forgets", "unedited-drops"])
+@pytest.mark.parametrize(
+    "name", ["sparse-drops", "sparse-flaky", "echo-flaky", "listed-forgets", "unedited-drops", "plain-once"]
+)
 def test_a_dropped_write_never_passes(outcome, name):
     is_visible = outcome[1]["damage"].get(name)
     assert ledger(outcome, name)["verdict"] == ("invalid" if is_visible else "unknown")

@@ -73,6 +73,23 @@ def test_a_flag_that_other_updates_reset_is_dropped(host):
     assert (proof.fields, list(proof.dropped)) == (["title", "body"], ["done"])
 
 
+def test_a_field_that_loses_one_edit_stays_checked(host):
+    with objects_of(host, "plain-once") as objects:
+        proof = prove_resource(objects, ["title", "body"])
+    assert (proof.fields, proof.unreliable) == (["title", "body"], ["title"])
+
+
+def test_a_proof_fails_if_the_read_after_its_delete_gets_no_response(host):
+    def cut(response, **_):
+        if response.status_code == 404:
+            raise ConnectionResetError
+
+    with objects_of(host, "plain") as objects:
+        objects.api.session.hooks["response"].append(cut)
+        proof = prove_resource(objects, ["title"])
+    assert (proof.ok, proof.failure_status) == (False, 0)
+
+
 def test_a_declared_place_is_used(host):
     with objects_of(host, "history-drops") as objects:
         assert prove_resource(objects, [Field("body", read="data.latest.body")]).places == {"body": "data.latest.body"}

@@ -168,6 +168,9 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
         what = f"{plural(count, 'edit')} of {field}" if field else plural(count, "deletion")
         why = facts.proof["dropped"][field] if field else facts.proof["unproved"].get("delete")
         yield Observation(notes.UNPROVED_EDITS, name, f"{name}: {what} cannot be checked: {why}")
+    for field in dict.fromkeys(facts.proof.get("unreliable", ())):
+        text = f"{name}: in the proof, an acknowledged edit of {field} did not read back, but a later one did"
+        yield Observation(notes.UNPROVED_EDITS, name, text, next_step="run longer; if edits appear late, pass within=")
     if ignored := facts.plan.get("ignored"):
         fields = ", ".join(f"{name}.{field}" for field in ignored)
         yield Observation(notes.UNCHECKED_PART, name, f"edits of {fields} succeed without effect")
@@ -206,6 +209,10 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
     if facts.foreign_edits:
         sent -= {pair for step in ledger.steps if step.kind == CHANGE for pair in digests(step.values).items()}
     copies = Counter(min(same) for listed in facts.listing["strangers"] if (same := sent.intersection(listed.items())))
+    if facts.plan.get("edits_all"):  # the clean-up of a mixed load knows only the ids that creates returned
+        strangers = zip(facts.listing.get("paths", ()), facts.listing["strangers"], strict=False)
+        copied = (path for path, listed in strangers if sent.intersection(listed.items()))
+        facts.left_behind = list(dict.fromkeys([*facts.left_behind, *copied]))
     if not (count := len(copies - unanswered)):
         return check
     text = f"{plural(count, 'create')} took effect more than once: the list has their values under further ids"
