@@ -7,7 +7,7 @@ from functools import cache, partial
 from itertools import groupby, islice
 from typing import Any, Final
 
-from swarmproof.commands.new.api.bodies import Refer, update_template
+from swarmproof.commands.new.api.bodies import Refer, Reference, update_template
 from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.fields import Editable, editable_fields
 from swarmproof.commands.new.api.identifiers import Made, edit_paths
@@ -111,7 +111,19 @@ class Updates:
         while trial.proof.ok and ((recipe := self._revised(trial)) != trial.recipe or is_vetting):
             trial, is_vetting = self._prove(recipe, False), False
         unused = {UPDATE: self._why_not} if self._why_not and not trial.recipe.fields else {}
-        return Found(trial.recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused | self._unanswered)
+        recipe = replace(trial.recipe, unchecked={**self._other_methods(trial.recipe), **trial.recipe.unchecked})
+        return Found(recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused | self._unanswered)
+
+    def _other_methods(self, recipe: Recipe) -> dict[str, str]:
+        """A resource has one update. Return the reason for each other method that the description has."""
+        methods = list(dict.fromkeys(update.endpoint.method for update in self._editable))
+        if recipe.update is None:
+            return {}
+        place = methods.index(used := recipe.update.method)
+        failed = dict.fromkeys(methods[:place], f"it did not work, so the load sends {used}")
+        return failed | {
+            other: f"the load sends only {used}; to test it, set update='{other}'" for other in methods[place + 1 :]
+        }
 
     def _best_trial(self, made: Made) -> Trial | None:
         """A PUT that works must not conceal a PATCH that fails or loses edits, so it follows only a refusal."""
@@ -188,9 +200,11 @@ class Updates:
         unchecked = self._unchecked(self._editable, "only another kind of update declares it")
         unchecked |= self._unchecked([update], f"a resource can have at most {MAX_FIELDS} fields")
         unchecked |= dict.fromkeys(ids, "it is the object's id")
+        links = [field.name for field in fields if isinstance(value_at(recipe.body, field.name), Reference)]
+        unchecked |= dict.fromkeys(links, "it refers to another object")
         late = [field.name for field in fields if field.values][self._affordable :]
         unchecked |= dict.fromkeys(late, _TOO_SLOW if self._affordable else "its values were not tried")
-        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in (*ids, *late)}
+        kept = {field.name: field for field in fields[:MAX_FIELDS] if field.name not in (*ids, *links, *late)}
         unchecked = {name: why for name, why in unchecked.items() if name not in kept}
         return replace(recipe, fields=tuple(kept.values()), unchecked=unchecked)
 
