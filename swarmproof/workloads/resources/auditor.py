@@ -229,7 +229,7 @@ class Auditor:
             self._proofs += 1
             try:
                 with self.objects(self.own_login(), self.scope()) as objects:
-                    proof = prove_resource(objects, declared.fields)
+                    proof = prove_resource(objects, declared.fields, is_repeatable=True)
             except Exception as error:  # from the script's functions
                 proof = ResourceProof(describe(error))
         if proof.ok:

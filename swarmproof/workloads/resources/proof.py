@@ -112,10 +112,13 @@ class ResourceProof:
         return self.omitted.get(name) if shown is MISSING else shown
 
 
-def prove_resource(objects: Objects, fields: Sequence[str | Field], *, vet_values: bool = False) -> ResourceProof:
+def prove_resource(
+    objects: Objects, fields: Sequence[str | Field], *, vet_values: bool = False, is_repeatable: bool = False
+) -> ResourceProof:
     """Prove one resource with about 13 requests, two for each text and four for each value.
 
-    `vet_values`: nobody has declared that the `values` of the fields are harmless. Raises what `example` raises.
+    `vet_values`: nobody has declared that the `values` of the fields are harmless. `is_repeatable`: the caller tries
+    again, so any request without a response fails the proof. Raises what `example` raises.
     """
     result = ResourceProof()
     try:
@@ -123,7 +126,7 @@ def prove_resource(objects: Objects, fields: Sequence[str | Field], *, vet_value
         result.operations += [CREATE, READ]
         _UpdateProver(objects, result, subject, as_fields(fields)).prove(control, vet_values=vet_values)
         _DeleteProver(objects, result).prove(subject, control)
-        if objects.unanswered and not vet_values:  # what a fault has interrupted says nothing about the application
+        if objects.unanswered and is_repeatable:  # what a fault has interrupted says nothing about the application
             raise Unproved("", objects.unanswered)
     except Unproved as error:
         result.failure, result.failure_status = error.args[0], error.reply.status

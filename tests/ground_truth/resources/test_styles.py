@@ -86,7 +86,7 @@ def test_a_proof_fails_if_the_read_after_its_delete_gets_no_response(host):
 
     with objects_of(host, "plain") as objects:
         objects.api.session.hooks["response"].append(cut)
-        proof = prove_resource(objects, ["title"])
+        proof = prove_resource(objects, ["title"], is_repeatable=True)
     assert (proof.ok, proof.failure_status) == (False, 0)
 
 
