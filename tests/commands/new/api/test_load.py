@@ -72,4 +72,6 @@ def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path
     new_api(app, tmp_path)
     app.intercept = lambda sent, *_: sent == method and next(count) % every == 0 and (500, {})
     done = run_briefly(tmp_path, "-t", "3s")
-    assert done.returncode in (1, 2) if every == 1 else re.search(r"VALID +but .*(failed|500)", done.stdout), done.stdout
+    assert done.returncode in (1, 2) if every == 1 else re.search(r"VALID +but .*(failed|500)", done.stdout), (
+        done.stdout
+    )
