@@ -43,8 +43,6 @@ _MAX_UNANSWERED: Final = 3
 _MIN_SECRET_CHARS: Final = 4
 
 _MAY_HAVE_CREATED: Final = (0, 302, 303, 500, 502, 504)
-#: "Method Not Allowed", for a write that the session refuses. With 0, a proof would take the application to be down.
-NOT_SENT: Final = 405
 _GONE: Final = (404, 410)
 _TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 _HEADER: Final = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,63}):[ \t]*([!-~][ -~]*)")
@@ -253,7 +251,7 @@ class OwnSession:
         return self._send(request) if request.method == "GET" else _refused(request)
 
     def exchange(self, routes: Routes, request: Request) -> Exchange:
-        """A write that is not allowed gets NOT_SENT. Errors: NewFilesError if the application is gone."""
+        """A write that is not allowed gets the status 0. Errors: NewFilesError if the application is gone."""
         if request.method == "GET":
             reply = self._send(request)
             if Matcher(routes).item(request.path) == (request.path.rstrip("/"), ""):
@@ -430,7 +428,7 @@ def may_have_created(reply: Exchange) -> bool:
 
 
 def _refused(request: Request) -> Exchange:
-    return Exchange(request, NOT_SENT, "swarmproof did not send it, because no read has shown that it is a test object")
+    return Exchange(request, 0, "not sent, because no read has shown that the object is a test object")
 
 
 def _texts_of(document: Any) -> set[str]:

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.commands.new.api.command import Options, write_api
-from swarmproof.commands.new.api.session import NOT_SENT, Login, OwnSession
+from swarmproof.commands.new.api.session import Login, OwnSession
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.workloads.resources.endpoint import Request
@@ -118,7 +118,7 @@ def test_the_session_sends_no_write_to_what_is_not_ours(app, method, path) -> No
     session = OwnSession(app.url, Login([]))
     session.may_write = True
     routes = Routes("/folders/{id}/", "PUT /folders/{id}/", update="PATCH" if method == "DELETE" else method)
-    assert (session.exchange(routes, Request(method, path, {})).status, app.requests) == (NOT_SENT, [])
+    assert (session.exchange(routes, Request(method, path, {})).status, app.requests) == (0, [])
 
 
 def test_without_a_terminal_nothing_is_written_unless_yes_is_given(app, tmp_path, capsys) -> None:
