@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 #: For the one search for duplicates; and for the search for a new object, which follows each create.
 MAX_PAGES: Final = 2000
 _MAX_SEARCHED_PAGES: Final = 50
+#: A deletion during a search may move the new row to a page that was already read.
+_SEARCHES: Final = 4
 _NEXT_LINK: Final = re.compile(r'<([^<>]*)>[^<]*?\brel="?next\b')
 
 Send = Callable[[Request], Exchange]
@@ -91,7 +93,8 @@ def new_ids(send: Send, routes: Routes, values: Mapping[str, Any], create: Excha
 
 
 def listed_ids(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> dict[str, Any] | None:
-    return routes.identify(created, None, {}, find_row(send, routes, values, created))
+    rows = (find_row(send, routes, values, created) for _ in range(_SEARCHES))
+    return routes.identify(created, None, {}, next(filter(None, rows), None))
 
 
 def find_row(send: Send, routes: Routes, values: Mapping[str, Any], created: Any) -> Any:
