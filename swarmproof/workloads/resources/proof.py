@@ -72,6 +72,8 @@ class ResourceProof:
     #: The dropped fields whose update succeeded without effect, and those whose update moved the object.
     ignored_by_update: list[str] = field(default_factory=list)
     moving: list[str] = field(default_factory=list)
+    #: The dropped fields that lost the value we had sent when a free text was edited.
+    reset: list[str] = field(default_factory=list)
     #: The fields of which an edit took effect only when it was repeated.
     unreliable: list[str] = field(default_factory=list)
     #: The kept fields that a create was given and did not store as given.
@@ -237,6 +239,7 @@ class _UpdateProver:
             raise Unproved("an object cannot be read after its update", read)
         subject.saw(read)
         if self._current(item) != held:
+            self._note_reset(item, held, other)
             raise _Dropped(f"a {reply.method} of {other.name} changed it", reply)
 
     def _try_edit(self, item: Field, if_match: str = "", repeats: int = _REPEATS) -> None:
@@ -297,6 +300,7 @@ class _UpdateProver:
             and (now is MISSING or now != value_at(reply.sent, other.in_update))
         ]
         for other in filter(self._fields.__contains__, changed):
+            self._note_reset(other, places.value(other, before.document), item)
             result.dropped.setdefault(other.name, f"a {reply.method} of {item.name} changed it")
             if (
                 places.learned.get(other.name) == places.learned[item.name]
@@ -304,6 +308,14 @@ class _UpdateProver:
                 result.ignored_by_update += [other.name, item.name]
         if changed:
             raise _Dropped(f"its {reply.method} also changed {', '.join(other.name for other in changed)}", reply)
+
+    def _note_reset(self, item: Field, held: Any, edited: Field) -> None:
+        """States and flags may depend on each other, and a slug may be derived from the edited text."""
+        edits = self._subject.edits
+        sent = edits.current.get(item, MISSING), value_at(edits.created, item.name)
+        is_derived = str(edits.current.get(edited)) in str(self._current(item)).lower()
+        if held is not MISSING and held in sent and not (edited.values or is_derived):
+            self._result.reset.append(item.name)
 
     def _try_again(self, item: Field, old_etag: str) -> None:
         """Edit the first field again, now that the others have values to lose, and with ETags."""

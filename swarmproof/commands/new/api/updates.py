@@ -240,6 +240,8 @@ class Updates:
         proof, update = trial.proof, trial.evidence(field.name)
         if field.name in proof.moving or (field.name in self._invented and proof.fields):
             return False
+        if field.name in proof.reset:
+            return True
         if field.name not in proof.accepted:
             is_valid = value_at(trial.recipe.body, field.name) is not MISSING
             return update is not None and _is_failure(update.status) and (is_valid or not proof.fields)

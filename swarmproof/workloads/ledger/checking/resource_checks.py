@@ -171,6 +171,10 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
     for field in dict.fromkeys(facts.proof.get("unreliable", ())):
         text = f"{name}: in the proof, an acknowledged edit of {field} did not read back, but a later one did"
         yield Observation(notes.UNPROVED_EDITS, name, text, next_step="run longer; if edits appear late, pass within=")
+    for field in dict.fromkeys(facts.proof.get("reset", ()) if facts.plan.get("edits_all") else ()):
+        text = f"{name}: the value of {field} was lost: {facts.proof['dropped'][field]}"
+        step = f"fix the update; if that is intended, remove {field} from fields=, or use Endpoint(..., replaces=True)"
+        yield Observation(notes.UNPROVED_EDITS, name, text, next_step=step)
     if ignored := facts.plan.get("ignored"):
         fields = ", ".join(f"{name}.{field}" for field in ignored)
         yield Observation(notes.UNCHECKED_PART, name, f"edits of {fields} succeed without effect")

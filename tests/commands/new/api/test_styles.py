@@ -278,3 +278,20 @@ def test_the_output_for_many_resources_is_short_and_the_locustfile_has_the_rest(
     assert len(capsys.readouterr().out.splitlines()) < 55
     text = (tmp_path / "locustfile.py").read_text()
     assert (text.count("--include"), text.count("reply  ")) == (26, 26)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("is_regression", [False, True])
+def test_a_patch_that_resets_an_omitted_flag_is_no_pass(tmp_path, is_regression) -> None:
+    def reset(method, _key, sent):
+        if method == "PATCH":
+            sent.setdefault("lent", False)
+
+    with serving(Library("wide")) as app:
+        if not is_regression:
+            app.intercept = reset
+        new_api(app, tmp_path)
+        app.intercept = reset
+        done = run_briefly(tmp_path, "-t", "2s")
+    kinds = [finding["kind"] for finding in verdict_in(tmp_path)["findings"]]
+    assert (done.returncode, "unproved edits" in kinds) == (2, True), done.stdout
