@@ -107,8 +107,8 @@ class Resource:
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
         ledger.harmless = tuple(harmless)
         source = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
-        details = reasons, tuple(ignored), source, self._edits_all, upserts
-        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *effects, *details))
+        details = *effects, reasons, tuple(ignored), source, self._edits_all, upserts
+        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *details))
         watch_clients()
         mail()
 
