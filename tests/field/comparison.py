@@ -55,7 +55,8 @@ def compare(condition: str, exit_code: int, verdict: dict[str, Any], totals: dic
     reported: Counter[str] = Counter()
     for ledger, counts in truth.counts.items():
         check = checks.get(f"ledger {ledger}", {"verdict": "not checked", "evidence": {}})
-        result.expect(ledger, check["verdict"], "invalid" if _sum(counts, LOST) else "valid")
+        without_loss = truth.defects.get(f"ledger {ledger}", "valid")
+        result.expect(ledger, check["verdict"], "invalid" if _sum(counts, LOST) else without_loss)
         for kind in (*ACKNOWLEDGED, *LOST, "duplicated", "wrong_contents"):
             count = check["evidence"].get(kind) or 0
             reported[kind] += count

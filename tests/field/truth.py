@@ -65,6 +65,8 @@ class Objects(NamedTuple):
     read: Callable[[], Rows]
     #: The members of a create's reply that stand for the object in paths. The first is its id.
     keys: tuple[str, ...] = ("id",)
+    #: Fields that the application resets in every other edit. A run names them, and does not count their lost edits.
+    reset: tuple[str, ...] = ()
 
     def count(self, calls: Sequence[Call], rows: Rows) -> Counter[str]:
         counts = Counter(dict.fromkeys(ACKNOWLEDGED, 0))
@@ -82,7 +84,8 @@ class Objects(NamedTuple):
                 by_key[key].is_deleted = call.is_ok
                 counts["deletions"] += bool(call.is_ok)
             elif key in by_key:
-                by_key[key].edits.append(call)
+                if members(json.loads(call.body)).keys().isdisjoint(self.reset):
+                    by_key[key].edits.append(call)
                 counts["changes"] += bool(call.is_ok)
             elif call.is_ok:
                 reply = members(json.loads(call.reply))

@@ -28,8 +28,8 @@ APPLICATION = Application(
         defects={
             r"race \S+ fields": "invalid",
             "ledger orgs": "unknown",  # a PATCH erases the texts that it omits, which may be intended
-            "observations": "unknown",  # that of a label resets is_archived
+            "ledger labels": "unknown",  # that of a label resets is_archived
         },
     ),
-    truths=(Objects("labels", "/api/v1/orgs/[^/]+/labels", table("data/gitea.db", _LABELS)),),
+    truths=(Objects("labels", "/api/v1/orgs/[^/]+/labels", table("data/gitea.db", _LABELS), reset=("is_archived",)),),
 )
