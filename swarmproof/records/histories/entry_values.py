@@ -52,6 +52,11 @@ def _joined(row: Mapping[str, object]) -> Values:
     return "\t".join(f"{field}\t{token_of(row[field], field)}" for field in sorted(row))
 
 
+def from_tokens(tokens: Mapping[str, str]) -> Values:
+    """The inverse of `fields_of`."""
+    return "\t".join(f"{field}\t{token}" for field, token in sorted(tokens.items()))
+
+
 def fields_of(values: Values | None) -> Iterable[tuple[str, str]]:
     """Return each field with its token."""
     parts = iter(values.split("\t") if values else ())

@@ -221,8 +221,7 @@ class EntryAudit:
         heals = [
             fault.healed_ns for fault in self._asked.faults if fault.healed_ns and since_ns < fault.healed_ns < until_ns
         ]
-        shown_ns = self._shown_at[finding.key][finding.field].get(digest_of(finding.written), 0)
-        return bool(heals) and (shown_ns <= max(heals) or self._last_shown_ns(finding) <= max(heals))
+        return bool(heals) and self._last_shown_ns(finding) <= max(heals)
 
     def _last_shown_ns(self, stale: Finding) -> int:
         """Return when the last read began that showed the edit, and not a later edit with the same value."""

@@ -9,15 +9,14 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.entry_values import fields_of, label_of, token_of, tokens_of
+from swarmproof.records.histories.entry_values import fields_of, from_tokens, token_of, tokens_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
-from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity
+from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step, Steps
-from swarmproof.workloads.resources.documents import is_token
 
 _MISREAD: Final = "it was absent or differed in its last read before the script removed it"
 _ALL_EDITS: Final = "edits and deletions"
@@ -72,7 +71,7 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
     sent = (token for values in ledger.writes.field_values.values() for token in tokens_of(values))
-    facts.has_unique_creates = any(is_token(label_of(token).strip("'")) for token in sent)
+    facts.has_unique_creates = any(map(is_generated_text, sent))
     if plan.get("edits_all"):
         facts.unproved_edits |= Counter(proof.get("ignored_by_update", ()))
     for note in found[notes.CLEANED]:
@@ -87,7 +86,7 @@ def _by_field(step: Step, proof: dict[str, Any]) -> Step:
     shown = dict(fields_of(step.values))
     tokens = {name: token_of(value, name) for name, value in proof["omitted"].items()}
     tokens |= {name: shown[place] for name, place in proof["places"].items() if place in shown}
-    return step._replace(values="\t".join(f"{name}\t{token}" for name, token in sorted(tokens.items())))
+    return step._replace(values=from_tokens(tokens))
 
 
 class _Narrowing:

@@ -62,7 +62,7 @@ class Identities:
 
     def _is_unique(self, token: str) -> bool:
         """Return whether the value is from `text()`, and was sent to only one path."""
-        return is_token(label_of(token).strip("'")) and self._paths_by_digest[digest_of(token)] == 1
+        return is_generated_text(token) and self._paths_by_digest[digest_of(token)] == 1
 
     @cached_property
     def _paths_by_digest(self) -> Counter[str]:
@@ -77,3 +77,8 @@ class Identities:
         writes = self._ledger.writes
         rows = (row for row, path in enumerate(writes.ids) if path is None and writes.outcomes[row] != REFUSED)
         return [digests(writes.field_values.get(row)) for row in rows]
+
+
+def is_generated_text(token: str) -> bool:
+    """Return whether a recorded value is from `text()`."""
+    return is_token(label_of(token).strip("'"))
