@@ -162,7 +162,7 @@ RULES: Final[dict[str, Rule]] = {
         next_step=READ_LOG,
     ),
     services.UNRECOVERED: Rule(
-        RECOVERY, "One of the four above, not tolerated, outlasted the recovery deadline", INVALID, next_step=READ_LOG
+        RECOVERY, "An untolerated exit or ill health of a service outlasted the deadline", INVALID, next_step=READ_LOG
     ),
     services.LATE_SERVICE: Rule(
         RECOVERY,
