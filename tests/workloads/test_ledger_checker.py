@@ -14,7 +14,7 @@ from swarmproof.judge.data.write_marks import MAX_MARKS
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.histories.events import EventLog
-from swarmproof.records.histories.ledgers import PARTIAL, STOPPED, LedgerLog, Reading
+from swarmproof.records.histories.ledgers import PARTIAL, STOPPED, LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.histories.writers import written_in
 from swarmproof.records.run.faults import FaultRecord, append_fault
@@ -290,3 +290,17 @@ def test_found_writes_are_reported_by_outcome(shop):
     assert not {"durability", "duplicates"} & {check.name for check in verdict.checks}
     for render in (render_html, run_markdown):
         assert "3 acknowledged (2 found), 3 indeterminate (1 found)" in render(read_contents(shop.run))
+
+
+@pytest.mark.parametrize("are_named", [False, True])
+@pytest.mark.parametrize(("missing", "verdict", "lost"), [(0, "valid", 0), (21, "unknown", None), (26, "invalid", 5)])
+def test_a_deletion_outside_the_blocks_excuses_one_entry_and_no_pass(shop, are_named, missing, verdict, lost):
+    shop.write(refs := [f"r{number}" for number in range(40)], request="POST /orders -> 201")
+    now_ns, kind = time.monotonic_ns(), OutsideRequests("DELETE /orders/{id}", "DELETE", "/orders/{id}")
+    if are_named:
+        kind = kind._replace(named=[[ref, 0, now_ns, True, []] for ref in refs[:21]])
+    else:
+        kind = kind._replace(ends_ns=[now_ns] * 21, succeeded=21, targets=21, last_sent_ns=now_ns)
+    shop.read(refs[missing:], outside=[list(kind)])
+    orders = shop.ledgers()["orders"]
+    assert (orders.verdict, orders.lost) == (verdict, lost)

@@ -3,7 +3,8 @@
 Each is a `resource` event whose value is a dict, and whose "note" is one of:
 
     plan      {"races": [...], "has_list": bool, "unchecked": [[field, why]], "source": "file:line", "edits_all": bool,
-              "ignored": [field], "upserts": bool}, written before the load, so that a missing result is noticed
+              "ignored": [field], "upserts": bool, "unsent": [[request, why]]}, written before the load, so
+              that a missing result is noticed
     proof     the fields of `ResourceProof` that the checks rely on. If it has "places", the ledger's reads during the
               load have their values by place, and not by field
     failure   {"request", "reply", "status"}: the exchange at which the proof failed
@@ -14,7 +15,7 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
-    list      {"strangers": [{field: digest}], "paths", "problem", "present", "shown"}: the listed objects that no
+    list      {"strangers": [{field: digest}], "problem", "present", "shown"}: the listed objects that no
               create is known to have made; and how many of the final read's objects it shows with a unique text
 """
 

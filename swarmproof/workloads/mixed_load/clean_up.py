@@ -16,6 +16,7 @@ from locust.exception import RPCError
 from locust.runners import WorkerRunner
 
 from swarmproof.core.redaction import redact
+from swarmproof.judge.verdict import plural
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReadPhase
 from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.records.histories import resource_notes as notes
@@ -25,7 +26,7 @@ from swarmproof.records.run.read_protocol import skip_clean_up_file
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
-from swarmproof.workloads.mixed_load.objects import GONE, OUR_TEXT
+from swarmproof.workloads.mixed_load.objects import OUR_TEXT
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.declaration import RESOURCES
 from swarmproof.workloads.resources.endpoint import Request
@@ -36,6 +37,8 @@ from swarmproof.workloads.resources.routes import Matcher, Routes, key_of
 logger = logging.getLogger("swarmproof.fleet")
 
 _PROCESS: Final = "resource-clean-up"
+_LEFT_BEHIND_FILE: Final = "left-behind.txt"
+_GONE: Final = (404, 410)
 #: The clean-up stops after so many requests in a row without a response.
 _MAX_UNANSWERED: Final = 3
 _DELETING: Final = "deleting the test's objects"
@@ -120,11 +123,20 @@ class CleanUp:
         ]
         self._is_due = False
         with contextlib.suppress(OSError):  # the terminal may be gone
-            for path, _, why in remaining:  # a run shows what a script prints, but not swarmproof's log
-                print(printable(redact(f"warning: {path} may be left behind; remove it yourself: {why}")), flush=True)
+            if remaining:  # a run shows what a script prints, but not swarmproof's log
+                print(self._warning([printable(redact(f"{path}: {why}")) for path, _, why in remaining]), flush=True)
         if interruption:
             raise interruption
         return {one: [redact(key_of(path)) for path, name, _ in remaining if name == one] for one in self._names}
+
+    def _warning(self, lines: Sequence[str]) -> str:
+        """`lines` has each remaining path with its reason. Several go into a file, if that can be written."""
+        warning = f"warning: {plural(len(lines), 'object')} may be left behind"
+        if self._run and lines[1:]:
+            with contextlib.suppress(OSError):
+                (file := self._run.file(_LEFT_BEHIND_FILE)).write_text("\n".join([*lines, ""]), encoding="utf-8")
+                return f"{warning}; remove those in {file.absolute()} yourself, such as {lines[0]}"
+        return f"{warning} for you to remove: {'; '.join(lines)}"
 
     def _remove(self, objects: Sequence[tuple[str, str]], host: str, reasons: dict[str, str]) -> None:
         """Delete the objects, and add to `reasons` why a path may remain."""
@@ -141,7 +153,7 @@ class CleanUp:
                         self._removed.add(path)
 
     def _objects(self) -> list[tuple[str, str]]:
-        """Return each path with its resource, parents first: also those of proofs and races, and what came back."""
+        """Return each path with its resource, parents first: also of proofs and races, copies, and what came back."""
         pairs = [pair for paths in (self.existing, *self._of_workers.values()) for pair in paths.items()]
         until_s = time.monotonic() + _PROOFS_S
         for name in self._names:
@@ -176,13 +188,14 @@ class _Remover:
         self._can_read |= read.ok
         was_present = auditor is not None and key_of(path) in auditor.present
         is_believed = read.ok or (self._can_read and not was_present)
-        if read.status in GONE or (is_believed and proof.shows_absence(read)):
+        if read.status in _GONE or (is_believed and proof.shows_absence(read)):
             return ""
         if not read.ok:
             return str(read)
         if name not in RESOURCES:
             return "it is a parent without a DELETE"
-        if not OUR_TEXT.search(read.text):
+        copied_text = auditor.copies.get(path, "") if auditor else ""
+        if not (OUR_TEXT.search(read.text) and copied_text in read.text):
             return "it shows no text of this test, and may be another object"
         values = routes.shown_ids(read.document) | Matcher(routes).placeholders(path)
         if lacking := [placeholder for placeholder in routes.delete.names if placeholder not in values]:

@@ -11,7 +11,7 @@ from locust import HttpUser, events, task
 
 from swarmproof.core.redaction import remember_secret
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
-from swarmproof.workloads.mixed_load.objects import Created, Objects, Reference
+from swarmproof.workloads.mixed_load.objects import Created, Interruptions, Objects, Reference
 from swarmproof.workloads.resources.documents import leaves
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field, as_fields
@@ -44,6 +44,7 @@ class MixedLoad:
         self._parents: list[Objects] = []
         self._turns = itertools.count()
         self._clean_up = CleanUp(self._headers)
+        self._interruptions = Interruptions()
         events.init.add_listener(self._on_init)
         events.test_start.add_listener(self._on_test_start)
 
@@ -76,7 +77,8 @@ class MixedLoad:
         routes = Routes(path, create, id, listing=listing, **endpoints)
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
-        objects = Objects(routes, body, parent, as_fields(fields), bool(delete), self._clean_up.existing)
+        existing = self._clean_up.existing
+        objects = Objects(routes, body, parent, as_fields(fields), bool(delete), existing, self._interruptions)
         more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": lambda: body, **more}
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
         # These never repeat, and an upsert by a constant fails the proof.
@@ -102,7 +104,8 @@ class MixedLoad:
         create, read = self._prefixed(as_endpoint("create", create)), self._prefixed(as_endpoint("read", read, path))
         listing = self._prefixed(as_endpoint("list", list)) if list else None
         routes = Routes(self._prefix + path, create, id, read=read, listing=listing)
-        self._parents.append(objects := Objects(routes, body, parent, (), False, self._clean_up.existing, name=path))
+        objects = Objects(routes, body, parent, (), False, self._clean_up.existing, self._interruptions, name=path)
+        self._parents.append(objects)
         self._clean_up.routes[objects.name] = routes
         return objects
 
@@ -140,12 +143,7 @@ class MixedLoadUser(HttpUser):
         own = self._own[objects]
         if len(own) < MAX_OBJECTS and (new := objects.create(self.client)):
             own.append(new)
-        if not own:
-            return
-        one = random.choice(own)
-        if not (is_ours := objects.read(self.client, one)):
-            if is_ours is not None:
-                own.remove(one)
+        if (one := self._read_one(objects, own)) is None:
             return
         if objects.fields:
             objects.update(self.client, one)
@@ -153,3 +151,11 @@ class MixedLoadUser(HttpUser):
         if objects.can_delete and (lap + 1) % TURNS_PER_DELETION == 0:
             own.remove(one)
             objects.delete(self.client, one)
+
+    def _read_one(self, objects: Objects, own: list[Created]) -> Created | None:
+        """If the chosen object is gone, take the newest, so that updates and deletions go on after a loss."""
+        for created in dict.fromkeys([random.choice(own), own[-1]] if own else []):
+            if (is_ours := objects.read(self.client, created)) is not False:
+                return created if is_ours else None
+            own.remove(created)
+        return None

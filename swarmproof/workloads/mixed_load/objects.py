@@ -2,10 +2,11 @@
 
 import itertools
 import re
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from gevent.lock import RLock
 from locust.clients import HttpSession
@@ -13,7 +14,7 @@ from locust.exception import RescheduleTask
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.plain_text import printable
-from swarmproof.workloads.resources.api import Exchange
+from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.documents import MISSING, token, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
@@ -25,10 +26,27 @@ from swarmproof.workloads.resources.templates import Placeholder, fill, parts_of
 _TIMEOUT_S: Final = 30
 #: Ids may be reused, so an object is changed only after a read has shown such a text.
 OUR_TEXT: Final = re.compile(r"\bsp[0-9a-f]{10}\b", re.IGNORECASE)
-GONE: Final = (404, 410)
 
 
-class Created(NamedTuple):
+@dataclass
+class Interruptions:
+    """When the latest request of this process failed. An object that was not read since may have been lost then."""
+
+    latest_s: float = 0.0
+    is_over: bool = True
+
+    def note(self, reply: Exchange) -> None:
+        self.is_over = reply.ok
+        if not reply.ok:
+            self.latest_s = time.monotonic()
+
+    def may_have_lost(self, created: "Created") -> bool:
+        """While requests still fail, a 404 may come from a proxy without a backend."""
+        return self.is_over and created.seen_s < self.latest_s
+
+
+@dataclass(eq=False)
+class Created:
     """One object: its path, the values of its placeholders, its updates, and the response of its create."""
 
     path: str
@@ -37,6 +55,8 @@ class Created(NamedTuple):
     reply: Any
     #: The unique texts that were sent to it. After a loss, another user's object may get its id.
     texts: set[str]
+    #: When a response last showed that it exists.
+    seen_s: float
 
 
 @dataclass(frozen=True)
@@ -65,6 +85,7 @@ class Objects:
     fields: Sequence[Field]
     can_delete: bool
     existing: dict[str, str]
+    interruptions: Interruptions
     name: str = ""
 
     def __post_init__(self) -> None:
@@ -87,6 +108,9 @@ class Objects:
     def shared(self, client: Any) -> Created:
         """Return the object that is the parent of others, or that they refer to. No user changes or deletes it."""
         with self._lock:
+            known = self._shared if self.can_delete else None
+            if known and self.interruptions.may_have_lost(known) and self.read(client, known) is False:
+                self._shared = None  # or every create that needs it would fail from now on
             self._shared = self._shared or self.create(client)
         if self._shared is None:
             raise RescheduleTask(f"{self.routes.create.route} failed")
@@ -113,10 +137,10 @@ class Objects:
         body = fill(self.body, values)
         if (own_ids := routes.own_ids(body)) is not None:  # it may come to exist even if the request fails
             self.existing[routes.item_path(values | own_ids)] = self.name
-        reply = _send(client, routes.create, routes.create.request(values, body))
+        reply = self._send(client, routes.create, routes.create.request(values, body))
         if not reply.ok:
             return None
-        ids = new_ids(partial(_send, client, routes.listing or routes.read), routes, values, reply)
+        ids = new_ids(partial(self._send, client, routes.listing or routes.read), routes, values, reply)
         if ids is None and routes.needs_list:  # the reader looks for it after the load
             return None
         if ids is None:
@@ -130,16 +154,16 @@ class Objects:
         self.existing[path := routes.item_path(values)] = self.name
         edits = Edits(values, body)
         edits.include(self.fields)
-        return Created(path, values, edits, reply.document, _texts_in([body, values]) - inherited)
+        return Created(path, values, edits, reply.document, _texts_in([body, values]) - inherited, time.monotonic())
 
     def read(self, client: Any, one: Created) -> bool | None:
         """Return whether the path still leads to this object; None if the read failed."""
-        read = _send(client, self.routes.read, self.routes.get(one.path))
+        read = self._send(client, self.routes.read, self.routes.get(one.path), sought=one)
         if read.ok:
-            one.edits.shown = read.document
+            one.edits.shown, one.seen_s = read.document, time.monotonic()
             shown = _texts_in(read.text)
             return bool(shown & one.texts if one.texts else shown)
-        return False if read.status in GONE else None
+        return False if read.status in ABSENT else None
 
     def update(self, client: Any, one: Created) -> None:
         """Change one field. An update that replaces the object also sets those that have no value yet."""
@@ -152,24 +176,33 @@ class Objects:
         changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}
         if one.texts:
             one.texts.update(_texts_in(changes))
-        if _send(client, update, one.edits.request(update, changes)).ok:
+        if self._send(client, update, one.edits.request(update, changes)).ok:
             current.update(changes)
 
     def delete(self, client: Any, one: Created) -> None:
         self.existing.pop(one.path, None)  # first, because another user may get the id before the response is here
         is_deleted = False
         try:
-            is_deleted = _send(client, self.routes.delete, self.routes.delete.request(one.values)).ok
+            is_deleted = self._send(client, self.routes.delete, self.routes.delete.request(one.values)).ok
         finally:
             if not is_deleted:
                 self.existing[one.path] = self.name
 
+    def _send(self, client: Any, endpoint: Endpoint, request: Request, sought: Created | None = None) -> Exchange:
+        """To say that a lost object is absent is a correct response. The final read reports the loss."""
+        send = partial(client.request, request.method, request.url, **request.arguments(), timeout=_TIMEOUT_S)
+        if not isinstance(client, HttpSession):
+            return Exchange.of(request, send())
+        if sought and self.interruptions.may_have_lost(sought):
+            with send(name=endpoint.path, catch_response=True) as response:
+                if response.status_code in ABSENT:
+                    response.success()
+                    return Exchange.of(request, response)
+        else:
+            response = send(name=endpoint.path)
+        self.interruptions.note(reply := Exchange.of(request, response))
+        return reply
+
 
 def _texts_in(document: Any) -> set[str]:
     return {text.lower() for part in parts_of(document) for text in OUR_TEXT.findall(str(part))}
-
-
-def _send(client: Any, endpoint: Endpoint, request: Request) -> Exchange:
-    named = {"name": endpoint.path} if isinstance(client, HttpSession) else {}
-    response = client.request(request.method, request.url, **request.arguments(), timeout=_TIMEOUT_S, **named)
-    return Exchange.of(request, response)

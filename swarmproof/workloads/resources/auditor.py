@@ -94,6 +94,8 @@ class Auditor:
         #: The keys of the objects that a final read showed, and swarmproof's own objects.
         self.present: dict[str, None] = {}
         self._own: list[Objects] = []
+        #: By path, the text of this test that a listed object has, although no create returned its id.
+        self.copies: dict[str, str] = {}
 
     def receive(self, values: dict[str, Any]) -> None:
         """Take a message of an `Observer`."""
@@ -150,6 +152,11 @@ class Auditor:
                 self._given_scope = dict(self.declared.scope(client))
         return self._given_scope
 
+    def renew_scope(self) -> None:
+        """A mixed load replaces a parent that was lost. A script's `scope` is called only once."""
+        if self.declared.edits_all:
+            self._given_scope = None
+
     def _body(self, scope: dict[str, Any]) -> Any:
         if self.declared.example is not None:
             return self.declared.example(dict(scope))
@@ -187,6 +194,14 @@ class Auditor:
     def is_creating(self) -> bool:
         return any(objects.is_creating for objects in self._own)
 
+    @property
+    def own_requests(self) -> int:
+        return sum(objects.api.requests for objects in self._own)
+
+    @property
+    def own_texts(self) -> set[str]:
+        return {text for objects in self._own for text in objects.texts}
+
     def may_exist(self, within_s: float) -> list[str]:
         """End the proof within that time, and return the paths of all objects that were last seen to exist."""
         self._proofs = _MAX_PROOFS
@@ -194,7 +209,7 @@ class Auditor:
             self._attempt.join(within_s)
             self._attempt.kill(block=False)
         own = (path for objects in self._own for path in objects.alive)
-        return [*map(self.declared.routes.path_of, self.present), *own]
+        return [*map(self.declared.routes.path_of, self.present), *own, *self.copies]
 
     def prove(self, reader: Reader) -> bool:
         """Start an attempt, which waits for its turn. Returns whether no further one is needed."""

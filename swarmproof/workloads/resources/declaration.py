@@ -34,10 +34,12 @@ class Declaration:
     ignored: tuple[str, ...] = ()
     #: Such as "locustfile.py:12".
     source: str = ""
-    #: The script edits every field, if the test lasts long enough.
+    #: The script is a mixed load: it edits every field if the test lasts long enough, and it cleans up.
     edits_all: bool = False
     #: A create may return an existing object.
     upserts: bool = True
+    #: By request that the API offers and the script does not send, such as "PUT /notes/{id}", why not.
+    unsent: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def has_list(self) -> bool:

@@ -19,7 +19,7 @@ from swarmproof.workloads.ledger.readers.read_client import describe
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader
 from swarmproof.workloads.resources.auditor import Auditor
 from swarmproof.workloads.resources.declaration import RESOURCES, Declaration
-from swarmproof.workloads.resources.duplicates import record_list
+from swarmproof.workloads.resources.duplicates import find_later_copies, record_list
 from swarmproof.workloads.resources.logins import mail
 from swarmproof.workloads.resources.races import Budget, Race, RaceResult
 from swarmproof.workloads.resources.turns import TURNS
@@ -54,6 +54,7 @@ class ResourceProofs(ResourceStep):
             unchecked = [[redact(name), redact(why)] for name, why in declared.unchecked.items()]
             plan = {"races": races, "has_list": declared.has_list, "unchecked": unchecked, "source": declared.source}
             plan |= {"ignored": list(map(redact, declared.ignored)), "edits_all": declared.edits_all}
+            plan["unsent"] = [[redact(request), redact(why)] for request, why in declared.unsent.items()]
             auditor.note(notes.PLAN, **plan, upserts=declared.upserts, has_links=True)
 
     def read(self) -> None:
@@ -71,6 +72,7 @@ class ResourceRaces(ResourceStep):
         try:
             for auditor in auditors:
                 auditor.close()
+                auditor.renew_scope()
                 if auditor.proof and auditor.declared.has_list:
                     record_list(auditor)
             raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
@@ -78,6 +80,8 @@ class ResourceRaces(ResourceStep):
             for auditor, race in itertools.product(raced, notes.RACE_KINDS):
                 result = _race(auditor, race, budget)
                 auditor.note(notes.RACE, **asdict(result), next_step=Advised.of(result.problem).next_step)
+            for auditor in raced:
+                find_later_copies(auditor)
         finally:
             for log in {auditor.log for auditor in auditors}:
                 log.close()

@@ -54,6 +54,8 @@ class Objects:
         self.alive: list[str] = []
         #: By path, the placeholders of each object that was created.
         self._values: dict[str, dict[str, Any]] = {}
+        #: The unique texts that the creates have sent.
+        self.texts: set[str] = set()
         #: An object was still there after its DELETE had succeeded.
         self.deletes_in_vain = False
         #: An object may exist that is not yet in `alive`.
@@ -86,6 +88,7 @@ class Objects:
         routes = self.routes
         values = {**self._scope, **({routes.chosen: token()} if routes.chosen else {})}
         reply = self.send(routes.create.request(values, fill(self._example(), values)))
+        self.texts.update(filter(is_token, parts_of(reply.sent)))
         if not reply.ok:
             raise Unproved("", reply)
         if reply.status == 202 and not self._within_s:

@@ -33,6 +33,7 @@ class Resource:
     `unchecked` maps others to the reason that the result gives. `id` is the dotted path of the id in the response to a
     create, "header:Location", "sent:name" or "list:id"; for several placeholders, a list or dict of them. With
     `create="PUT /notes/{id}"` the client chooses it. Each request can also be given as an `Endpoint`.
+    `unsent` maps methods that the script does not send to an object, such as "PUT", to the reason.
     `ignored` names fields whose edits are known to succeed without effect, which the verdict then mentions.
     `upserts=False` says that no create of the script returns an existing object, so that a repeated id shows a loss.
 
@@ -61,6 +62,7 @@ class Resource:
         update: str | Endpoint | None = None,
         delete: str | Endpoint = "DELETE",
         unchecked: Mapping[str, str] | None = None,
+        unsent: Mapping[str, str] | None = None,
         ignored: Sequence[str] = (),
         example: Callable[..., Any] | None = None,
         scope: Callable[[Any], Any] | None = None,
@@ -84,6 +86,8 @@ class Resource:
             self.name = _default_name(path) if name is None else name
             checked = as_fields(fields)
             reasons = _unchecked(unchecked, checked)
+            # Up to 0.2.0, `new api` wrote methods among the fields.
+            methods = {method: reasons.pop(method) for method in sorted(reasons.keys() & WRITING)} | _unsent(unsent)
             _check_ignored(ignored, [*reasons, *(field.name for field in checked)])
             if not isinstance(races, bool):
                 raise TypeError("races= is True or False")
@@ -107,7 +111,9 @@ class Resource:
             raise type(error)(f"{self!r}: {text.replace('the first argument is a name', 'name= is a text')}") from None
         ledger.harmless = tuple(harmless)
         source = f"{Path(caller.f_code.co_filename).name}:{caller.f_lineno}"
-        details = *effects, reasons, tuple(ignored), source, self._edits_all, upserts
+        used = routes.update and routes.update.method
+        requests = {f"{method} {path}": why for method, why in methods.items() if method != used}
+        details = *effects, reasons, tuple(ignored), source, self._edits_all, upserts, requests
         register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *details))
         watch_clients()
         mail()
@@ -160,6 +166,14 @@ def _unchecked(given: Any, fields: Sequence[Field]) -> dict[str, str]:
         raise TypeError('unchecked= maps fields to reasons, such as {"due": "it is a date"}')
     if both := [field.name for field in fields if field.name in given]:
         raise ValueError(f"{both[0]!r} is in both fields= and unchecked=")
+    return dict(given)
+
+
+def _unsent(given: Any) -> dict[str, str]:
+    if given is None:
+        return {}
+    if not isinstance(given, Mapping) or not all(key in WRITING and isinstance(why, str) for key, why in given.items()):
+        raise TypeError('unsent= maps writing methods to reasons, such as {"PUT": "the load sends only PATCH"}')
     return dict(given)
 
 

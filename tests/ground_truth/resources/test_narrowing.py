@@ -73,3 +73,14 @@ def test_an_unacknowledged_create_explains_one_object_only(unanswered, unexplain
     ledger = ledgers_in(story.events)["orders"]
     proof = {"note": notes.PROOF, "fields": ["a"], "operations": ["delete"], "reuses_ids": True}
     assert len(narrow(ledger, Story().add("note", proof).events[-1:]).suspects) == unexplained
+
+
+@pytest.mark.parametrize(("read_ns", "wrong"), [(110, 0), (50, 1)])
+def test_a_read_may_show_the_object_that_is_taking_over_a_lost_id(read_ns, wrong):
+    story = Story().write("x", {"a": FIRST}, id="/notes/1").saw("/notes/1", {"a": FIRST})
+    story.saw("/notes/1", {"a": OTHER}, at=(read_ns, read_ns + 5))
+    story.write("y", {"a": OTHER}, id="/notes/1", at=(100, 120)).check({"/notes/1": {"a": OTHER}})
+    ledger = ledgers_in(story.events)["orders"]
+    narrow(ledger, Story().add("note", {"note": notes.PROOF, "fields": ["a"]}).events[-1:])
+    evidence = check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
+    assert (evidence["lost"], evidence["wrong_contents"]) == (1, wrong)

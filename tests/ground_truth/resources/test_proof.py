@@ -131,6 +131,7 @@ def test_invalid_arguments_are_refused_by_name():
         ({"id": "list:id"}, "list="),
         ({"id": "header:"}, "id="),
         ({"list": "GET /folders/{folder}/notes"}, "'folder'"),
+        ({"unsent": {"due": "why"}}, "unsent="),
         ({"unchecked": ["due"]}, "unchecked="),
         ({"unchecked": {"title": "why"}}, "unchecked="),
         ({"ignored": "done"}, "ignored="),

@@ -393,3 +393,10 @@ def test_a_token_holds_no_secret_and_no_long_value():
     assert "hunter22" not in str(tokens)
     assert label_of(tokens["file"]).startswith("8000 bytes")
     assert tokens["absent"] == token_of(None)
+
+
+@pytest.mark.parametrize(("next_read", "kind"), [("new", "stale or lost edits"), ("paid", "stale responses")])
+def test_a_later_edit_does_not_show_that_a_dropped_one_was_only_read_stale(next_read, kind):
+    story = new().add("declare", {"format": 2, "edits": True, "reads_may_be_stale": True})
+    story.change("x", "paid").saw("x", "new").saw("x", next_read).change("x", "sent")
+    assert [observation.kind for observation in story.check({"x": "sent"}).observations] == [kind]

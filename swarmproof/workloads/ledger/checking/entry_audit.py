@@ -190,10 +190,15 @@ class EntryAudit:
         return last
 
     def has_caught_up(self, stale: Finding) -> bool:
-        """Return whether a later read shows that the entry has left the stale value behind."""
+        """Return whether the reads show that the edit was stored. A value that was sent later shows nothing."""
+        if not stale.written:
+            return True
         shown = self._shown_at[stale.key][stale.field].items()
-        others = (at_ns for digest, at_ns in shown if digest != digest_of(stale.seen))
-        return not stale.written or next(others, 0) > stale.read.call_ns
+        latest, at_ns = next((pair for pair in shown if pair[0] != digest_of(stale.seen)), ("", 0))
+        if at_ns <= stale.read.call_ns:
+            return False
+        sent_ns = self._uses_of(stale.key)[0][stale.field, latest]
+        return bool(sent_ns and sent_ns[-1] < stale.read.call_ns) or self._last_shown_ns(stale) > stale.step.call_ns
 
     def _with_losses_in_faults(self, findings: Sequence[Finding]) -> list[Finding]:
         """A stale read names the first edit that it lacks. If a fault lost that one, it may have lost later ones."""
@@ -223,13 +228,16 @@ class EntryAudit:
         ]
         return bool(heals) and self._last_shown_ns(finding) <= max(heals)
 
+    def _uses_of(self, key: str) -> tuple[_Calls, _Calls]:
+        if key not in self._uses:
+            entry = self._entries[number := self._numbers[key]]
+            sent = ((step, step.values) for step in entry.edits() if step.outcome != REFUSED)
+            self._uses[key] = _calls_by_value(sent), _calls_by_value(self.values.reads_of(entry, number))
+        return self._uses[key]
+
     def _last_shown_ns(self, stale: Finding) -> int:
         """Return when the last read began that showed the edit, and not a later edit with the same value."""
-        if stale.key not in self._uses:
-            entry = self._entries[number := self._numbers[stale.key]]
-            sent = ((step, step.values) for step in entry.edits() if step.outcome != REFUSED)
-            self._uses[stale.key] = _calls_by_value(sent), _calls_by_value(self.values.reads_of(entry, number))
-        edits, reads = (calls[stale.field, digest_of(stale.written)] for calls in self._uses[stale.key])
+        edits, reads = (calls[stale.field, digest_of(stale.written)] for calls in self._uses_of(stale.key))
         resent = bisect_right(edits, stale.read.call_ns)
         shown = bisect_left(reads, edits[resent]) if resent < len(edits) else len(reads)
         return reads[shown - 1] if shown else 0

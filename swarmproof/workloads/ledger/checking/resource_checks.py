@@ -102,10 +102,12 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
     check.evidence |= {"left_behind": len(facts.left_behind), "left_behind_paths": paths}
     if "shown" in facts.listing:
         check.evidence["unlisted"] = facts.listing["present"] - facts.listing["shown"]
-    omitted = [text for text in check.not_checked if not text.startswith(f"duplicates in {name}")]
     if fields := [*facts.proof.get("dropped", ()), *_declared_reasons(facts)]:
         check.evidence["unchecked_fields"] = [f"{name}.{field}" for field in fields]
-    omitted += _declared_unchecked(name, facts)
+    if unsent := dict(facts.plan.get("unsent", ())):
+        check.evidence["unsent_requests"] = list(unsent)
+    omitted = [*check.not_checked, *_declared_unchecked(name, facts)]
+    omitted += [f"the request {request}: {why}" for request, why in unsent.items()]
     if not facts.proof:
         if facts.failure:
             exchange = {part: facts.failure[part] for part in ("request", "reply", "status")}
@@ -171,7 +173,7 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
     for field in dict.fromkeys(facts.proof.get("unreliable", ())):
         text = f"{name}: in the proof, an acknowledged edit of {field} did not read back, but a later one did"
         yield Observation(notes.UNPROVED_EDITS, name, text, next_step="run longer; if edits appear late, pass within=")
-    for field in dict.fromkeys(facts.proof.get("reset", ()) if facts.plan.get("edits_all") else ()):
+    for field in facts.reset_fields:
         text = f"{name}: the value of {field} was lost: {facts.proof['dropped'][field]}"
         step = f"fix the update; if that is intended, remove {field} from fields=, or use Endpoint(..., replaces=True)"
         yield Observation(notes.UNPROVED_EDITS, name, text, next_step=step)
@@ -213,10 +215,6 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
     if facts.foreign_edits:
         sent -= {pair for step in ledger.steps if step.kind == CHANGE for pair in digests(step.values).items()}
     copies = Counter(min(same) for listed in facts.listing["strangers"] if (same := sent.intersection(listed.items())))
-    if facts.plan.get("edits_all"):  # the clean-up of a mixed load knows only the ids that creates returned
-        strangers = zip(facts.listing.get("paths", ()), facts.listing["strangers"], strict=False)
-        copied = (path for path, listed in strangers if sent.intersection(listed.items()))
-        facts.left_behind = list(dict.fromkeys([*facts.left_behind, *copied]))
     if not (count := len(copies - unanswered)):
         return check
     text = f"{plural(count, 'create')} took effect more than once: the list has their values under further ids"
@@ -245,11 +243,8 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     proof = facts.proof
     if why := proof["unproved"].get("delete"):
         yield f"deletions of {name}: {why}"
-    if facts.plan.get("edits_all"):
-        changes = (step for step in facts.all_steps if step.kind == CHANGE and step.outcome == ACKNOWLEDGED)
-        edited = {field for step in changes for field in digests(step.values)}
-        if edited and (others := [field for field in proof["fields"] if field not in edited]):
-            yield f"updates of {', '.join(others)} in {name} under load: none was acknowledged before the load ended"
+    if unedited := ", ".join(facts.unedited_fields):
+        yield f"updates of {unedited} in {name} under load: none was acknowledged before the load ended"
     for field in proof["ignored_by_create"]:
         yield f"the first value of {field} in {name}: a create does not store it as it is sent"
     yield from (f"in {name}, {what}" for what in sorted(facts.omissions))

@@ -50,6 +50,9 @@ class ResourceFacts:
     has_unique_creates: bool = False
     #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
     unproved_edits: Counter[str] = field(default_factory=Counter)
+    #: Of a mixed load: the fields that the proof saw reset by an update, and those that the load had no time to edit.
+    reset_fields: list[str] = field(default_factory=list)
+    unedited_fields: list[str] = field(default_factory=list)
     #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
     left_behind: list[str] = field(default_factory=list)
     #: The steps on its objects before any were left out. Their requests were all inside a block.
@@ -73,10 +76,19 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     sent = (token for values in ledger.writes.field_values.values() for token in tokens_of(values))
     facts.has_unique_creates = any(map(is_generated_text, sent))
     if plan.get("edits_all"):
-        facts.unproved_edits |= Counter(proof.get("ignored_by_update", ()))
+        _expect_all_edits(facts)
     for note in found[notes.CLEANED]:
         facts.left_behind = list(map(str, note["paths"]))
     return facts
+
+
+def _expect_all_edits(facts: ResourceFacts) -> None:
+    """A mixed load edits every field, so what the proof saw of one counts even if the load ended before its turn."""
+    facts.unproved_edits |= Counter(facts.proof.get("ignored_by_update", ()))
+    facts.reset_fields = list(dict.fromkeys(facts.proof.get("reset", ())))
+    changes = (step for step in facts.all_steps if step.kind == CHANGE and step.outcome == ACKNOWLEDGED)
+    if edited := {name for step in changes for name, _ in fields_of(step.values)}:
+        facts.unedited_fields = [name for name in facts.proof.get("fields", ()) if name not in edited]
 
 
 def _by_field(step: Step, proof: dict[str, Any]) -> Step:

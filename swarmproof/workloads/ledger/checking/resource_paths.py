@@ -91,7 +91,11 @@ class PathHistory:
                     break
 
     def compares(self, read: Step) -> bool:
-        return read.return_ns <= self.reads_until_ns
+        """While a create takes over the id, as after a loss, a read may show either object."""
+        return read.return_ns <= self.reads_until_ns and not any(
+            create.outcome == ACKNOWLEDGED and create.call_ns < read.return_ns and read.call_ns < create.return_ns
+            for create in self.creates[1:]
+        )
 
     def has_overlap(self) -> bool:
         """Return whether a change overlapped another edit, or the create of an object that got the same id."""

@@ -146,8 +146,17 @@ def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) 
         yield f"{entries(wrong)} {'has' if wrong == 1 else 'have'} wrong contents"
     if refused := facts.get(kinds.REFUSED_EDITS):
         yield f"{plural(refused, 'refused edit')} took effect"
-    if stale := facts.get(kinds.STALE_READS):  # their observation cannot make the verdict worse, and so is not shown
-        yield f"{share(stale, facts['reads_of_users'], 'read')} stale"
+    # Their observation cannot make the verdict worse, and so is not shown.
+    if audit.edits and (stale := conclusion.proven.get(kinds.STALE_READS)):
+        if any(map(audit.edits.has_caught_up, stale)):
+            yield f"{share(len(stale), facts['reads_of_users'], 'read')} stale"
+        else:
+            yield _never_shown(stale, "other edit" if facts.get(kinds.LOST_EDITS) else "edit")
+
+
+def _never_shown(stale: Sequence[kinds.Finding], noun: str) -> str:
+    edits = len({(finding.key, finding.step.call_ns) for finding in stale})
+    return f"{plural(edits, noun)} did not read back and may be lost"
 
 
 def _why_valid(audit: Audit, facts: Mapping[str, Any]) -> str:
@@ -185,12 +194,8 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
         yield f"some writes of {name}: {conclusion.gap}"
     yield from _unchecked_contents(audit, facts)
     by_own_id = counted.by_id and not audit.ledger.follows
-    if not audit.how.counts:
-        yield f"duplicates in {name}: the reader shows only whether a write exists"
-    elif by_own_id:
-        yield f"duplicates in {name} that got another id: the reader uses ids, not refs"
-    elif audit.ledger.within_s:
-        yield f"duplicates in {name} that appear later: it was watched for {audit.how.watched_s:.1f} s"
+    if not audit.ledger.resource:  # which finds duplicates in its list, and not with this reader
+        yield from _unchecked_duplicates(audit, facts, by_own_id=by_own_id)
     if audit.ledger.within_s and facts["lost"]:
         yield f"whether the missing writes of {name} arrived after the last read: a longer within= would show it"
     if audit.ledger.within_s:
@@ -211,14 +216,24 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
         yield f"whether {plural(count, 'write')} of {name} without an id exist in {audit.ledger.follows}"
     if audit.how.foreign and not counted.by_id:
         yield f"{plural(audit.how.foreign, 'new row')} in {name} that no write of this test accounts for"
-    if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:
-        yield f"duplicates in {name} from client retries: no write was retried"
     idle = [
         risk for risk in facts["at_risk"] if not (risk["acknowledged_before"] + risk["in_flight"] + risk["sent_during"])
     ]
     if idle:
         more = f" and {plural(len(idle) - 1, 'other fault')}" if len(idle) > 1 else ""
         yield f"{name} under {idle[0]['fault']} at {idle[0]['at_s']:.1f} s{more}: no write was at risk"
+
+
+def _unchecked_duplicates(audit: Audit, facts: Mapping[str, Any], *, by_own_id: bool) -> Iterator[str]:
+    name = audit.name
+    if not audit.how.counts:
+        yield f"duplicates in {name}: the reader shows only whether a write exists"
+    elif by_own_id:
+        yield f"duplicates in {name} that got another id: the reader uses ids, not refs"
+    elif audit.ledger.within_s:
+        yield f"duplicates in {name} that appear later: it was watched for {audit.how.watched_s:.1f} s"
+    if facts["at_risk"] and not facts["retries"] and not facts["duplicated"]:
+        yield f"duplicates in {name} from client retries: no write was retried"
 
 
 def _unchecked_contents(audit: Audit, facts: Mapping[str, Any]) -> Iterator[str]:
@@ -255,14 +270,11 @@ def _edit_observations(audit: Audit, stale: Sequence[kinds.Finding]) -> Iterator
         were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
         age = lasting(oldest.read.call_ns - oldest.step.return_ns)
         text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {evidence.sentence(oldest, asked)}"
-        if not ledger.reads_may_be_stale:
-            yield Observation(records.STALE_ENTRY_READS, name, text)
-        elif any(map(audit.edits.has_caught_up, stale)):
-            yield Observation(records.STALE_RESPONSES, name, text)
-        else:
-            yield Observation(
-                records.UNSEEN_EDITS, name, f"{text}; no later read showed those edits, so they may be lost"
-            )
+        kind = records.STALE_RESPONSES
+        if not any(map(audit.edits.has_caught_up, stale)):
+            kind = records.UNSEEN_EDITS
+            text = f"{name}: {_never_shown(stale, 'edit')}: {evidence.sentence(oldest, asked)}"
+        yield Observation(kind if ledger.reads_may_be_stale else records.STALE_ENTRY_READS, name, text)
     if not audit.leader:
         yield from indeterminate.edit_observations(name, audit.entries, asked)
 

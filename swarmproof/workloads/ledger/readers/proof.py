@@ -22,8 +22,11 @@ from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sam
 from swarmproof.workloads.ledger.readers.read_writes import Write, first_changes, histories_of, writes_in
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 
-#: Faults wait this long plus `within`, and at most for half of the run time.
+#: Faults wait this long plus `within`, from the start or from the latest request of a resource's proof. They wait
+#: at most for half of the run time.
 HOLD_S: Final = 10.0
+#: Less than the time after which a run gives up on a fault that is due.
+_MAX_RENEWED_HOLD_S: Final = 110.0
 #: The users wait this long for the lists of existing rows.
 BASELINE_S: Final = 1.0
 #: A call in progress at the end of the load may finish: interrupting it could break a connection that it shares.
@@ -58,9 +61,10 @@ class Proof:
         self._problems: dict[Reader, str] = {}
         self._stopped, self._has_baseline = Event(), Event()
         run_time_s = getattr(phase.environment.parsed_options, "run_time", None) or float("inf")
-        hold_s = min(HOLD_S + max(reader.ledger.within_s or 0 for reader in readers), run_time_s / 2)
-        self._hold_until = time.monotonic() + hold_s
-        phase.hold_faults("a ledger's reader had not yet found a write", hold_s)
+        self._hold_s = HOLD_S + max(reader.ledger.within_s or 0 for reader in readers)
+        self._hold_limit = time.monotonic() + min(run_time_s / 2, max(self._hold_s, _MAX_RENEWED_HOLD_S))
+        self._drivers = [reader.ledger.driver for reader in readers if reader.ledger.driver is not None]
+        self._hold_faults(readers)
         baseline_s = min(BASELINE_S, run_time_s / 4)
         gevent.get_hub().loop.update_now()
         self._greenlet = gevent.spawn(self._run, time.monotonic() + baseline_s)
@@ -71,6 +75,12 @@ class Proof:
         self._greenlet.join(GRACE_S)
         self._greenlet.kill(timeout=GRACE_S)
 
+    def _hold_faults(self, pending: Sequence[Reader]) -> None:
+        self._hold_until = min(time.monotonic() + self._hold_s, self._hold_limit)
+        has_ledger = any(reader.ledger.driver is None for reader in pending)
+        why = "a ledger's reader had not yet found a write" if has_ledger else "a resource had not yet been proved"
+        self._phase.hold_faults(why, self._hold_until - time.monotonic())
+
     @observing()
     def _run(self, baseline_until: float) -> None:
         lists = [reader for reader in self._readers if reader.ledger.read is not None]
@@ -80,9 +90,12 @@ class Proof:
                     reader.read_baseline(baseline_until)
         self._has_baseline.set()
         pending = list(self._readers)
-        pause_s = 0.2
+        pause_s, requests = 0.2, 0
         while pending and time.monotonic() < self._hold_until and self._pause(pause_s):
             pending = self._prove_all(pending)
+            before, requests = requests, sum(driver.own_requests for driver in self._drivers)
+            if requests > before:
+                self._hold_faults(pending)
             pause_s = min(pause_s * _BACKOFF, 1.0)
         self._phase.hold_faults("")
         for reader in pending:

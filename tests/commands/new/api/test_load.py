@@ -2,6 +2,8 @@
 
 import itertools
 import re
+import shlex
+import sys
 import threading
 import time
 import tomllib
@@ -9,7 +11,13 @@ import tomllib
 import pytest
 
 from swarmproof.commands.new.api.pacing import Measured, pace_for
+from swarmproof.records.histories.events import read_events
+from swarmproof.records.histories.ledgers import PROOF
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run_directory import RunDirectory
+from tests.commands.new.api import application
 from tests.commands.new.api.application import Handler, description
+from tests.commands.new.api.test_clean_up import verdict_in
 from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 
 
@@ -75,3 +83,24 @@ def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path
     assert done.returncode in (1, 2) if every == 1 else re.search(r"VALID +but .*(failed|500)", done.stdout), (
         done.stdout
     )
+
+
+@pytest.mark.extended
+def test_a_kill_waits_for_the_proofs_and_a_loss_is_no_failed_recovery(tmp_path, monkeypatch) -> None:
+    """The application keeps nothing, so it also loses the folder that all notes and pins need."""
+    monkeypatch.chdir(tmp_path)
+    new_api("/openapi.json", tmp_path, command=f"{shlex.join([sys.executable, application.__file__])} {{port}}")
+    plan, script = tmp_path / "plan.toml", tmp_path / "locustfile.py"
+    plan.write_text(plan.read_text().replace('"15s"', '"4s"'))
+    slow_example = 'example=lambda: time.sleep(4) or {"title": TEXT}, create="POST /folders/",'
+    script.write_text("import time\n" + script.read_text().replace('create="POST /folders/",', slow_example))
+    done = run_briefly(tmp_path)
+    checks = {check["name"]: check["verdict"] for check in verdict_in(tmp_path)["checks"]}
+    failed = {name for name, verdict in checks.items() if verdict == "invalid"}
+    assert checks["liveness"] == "valid", done.stdout
+    assert (done.returncode, failed) == (1, {"ledger folders", "ledger notes", "ledger pins"}), done.stdout
+    (faults,) = tmp_path.rglob("faults.jsonl")
+    run = RunDirectory(faults.parent)
+    proofs_ns = [event.call_ns for event in read_events(run) if event.what == PROOF]
+    assert len(proofs_ns) >= 3
+    assert sorted(proofs_ns)[2] < read_faults(run)[0].requested_ns
