@@ -109,12 +109,13 @@ class BodyBuilder:
         # Of the latest template, by dotted path: optional members that it lacks, and members with values left to try.
         self._absent: dict[str, Any] = {}
         self._variable: list[str] = []
+        self._empty_lists: list[str] = []
         self._values = 0
         self._is_create = False
 
     def required(self) -> dict[str, Any]:
         """Return the template of an update. Raises Unusable."""
-        self._absent, self._variable, self._values, self.fixed = {}, [], 0, {}
+        self._absent, self._variable, self._empty_lists, self._values, self.fixed = {}, [], [], 0, {}
         return self._object(self._description.schema(self._body), "", ())
 
     def template(self) -> dict[str, Any]:
@@ -148,7 +149,9 @@ class BodyBuilder:
         added = [path for path, schema in list(self._absent.items()) if is_named(path) and self._can_add(path, schema)]
         if not (varied or added):  # a broken foreign key often gets only a 500
             varied = {path for path in self._variable if self._refer(path.rpartition(".")[2])}
-        self._refused.update(varied)
+            varied = varied or set(self._empty_lists)  # as in "an order needs at least one product"
+        self._refused.update(varied.difference(self._empty_lists))
+        self._added.update(varied.intersection(self._empty_lists))
         self._added.update(added[:_MAX_ADDED])
         return bool(varied or added)
 
@@ -235,6 +238,9 @@ class BodyBuilder:
         # Whatever the member is called, the object is one of ours, and its resource may be skipped in turn.
         if values.can_refer(schema, name) and (target := self._target(path)):
             return Reference(name, target, "@id" if values.format_of(schema) == "irireference" else "")
+        is_needed = not schema["nullable"] or path in self._added
+        if is_needed and values.takes_mailbox(schema, name):
+            return values.MAILBOX
         if schema["type"] != "array" or not may_be_sent_empty(name):  # its items are checked under the same name
             self._check_safety(schema, path)
         if schema["type"] == "object":
@@ -248,7 +254,7 @@ class BodyBuilder:
         place = min(self._refused[path], len(choices) - 1)
         value = choices[place if callable(choices[place]) else (place + (index or 0)) % len(choices)]
         is_key = values.may_identify(name, value) or (words(name) in self._ids and type(value) in (str, int))
-        if index is None and is_key and not schema.get(TYPE_TAG):
+        if is_key and not schema.get(TYPE_TAG):
             self.fixed[path] = value
         return value
 
@@ -270,9 +276,14 @@ class BodyBuilder:
         count = max(int(number(schema.get("minItems"), 0)), len(leading), is_wanted)
         if count > _MAX_VALUES:
             raise Unusable("its required members are cyclic, or too many")
-        self._variable += [] if count else [path]
+        if not count:
+            self._variable.append(path)
+            self._empty_lists += [] if why_field_is_refused(path.rpartition(".")[2], schema) else [path]
         items = [*leading, *[schema.get("items")] * (count - len(leading))]
-        return [self._value(given, path, outer, index) for index, given in enumerate(items)]
+        fixed = dict(self.fixed)
+        result = [self._value(given, path, outer, index) for index, given in enumerate(items)]
+        self.fixed = fixed  # nothing in a list is the key of the object that has it
+        return result
 
     def _choices(self, schema: Node, path: str) -> list[Any]:
         """Return the values to try, in order."""

@@ -161,7 +161,9 @@ class _Command:
         self._show_include(next(free for free in folders if not free.exists()))
         if measured.resources:
             self._say(*output.pace_lines(measured, pace))
-            has_gaps = self._skips or self._others or any(found.recipe.unchecked for found in results)
+            has_gaps = (
+                self._skips or self._others or any(found.recipe.unchecked or found.recipe.unsent for found in results)
+            )
             gaps = ", and the reasons for all that is left out" if has_gaps else ""
             self._say(f"{file}: mixed load, checks and races for {plural(measured.resources, 'resource')}{gaps}")
             what = "starts the application, kills it under load," if target else "runs that load"
@@ -260,8 +262,8 @@ def _ask(origin: str) -> None:
 
 def _clean_up(session: OwnSession) -> Iterator[str]:
     prefix = session.prefix
-    for path in session.clean_up():
-        yield f"warning: {prefix}{path} could not be deleted; remove it yourself"
+    if paths := [prefix + path for path in session.clean_up()]:
+        yield f"warning: {plural(len(paths), 'object')} could not be deleted, and must be removed: {' '.join(paths)}"
     for path in session.shared:
         yield f"warning: several creates led to {prefix}{path}; if it existed before, they have overwritten it"
     for write, count in Counter(f"{sent.method} {prefix}{sent.path}" for sent in session.unidentified).items():

@@ -12,6 +12,7 @@ from swarmproof.commands.new.api.pacing import WRITERS, Measured, Pace
 from swarmproof.commands.new.api.recipe import Found, Refused
 from swarmproof.commands.new.api.skips import Skip
 from swarmproof.judge.verdict import plural
+from swarmproof.workloads.resources.proof import UPDATE
 
 #: With more resources, each gets less room.
 FEW: Final = 10
@@ -76,12 +77,11 @@ def proved_lines(found: Found, *, is_brief: bool) -> Iterator[str]:
     if recipe.candidate.only_parent:
         yield f"parent    {recipe.candidate.item}: each run creates one, which cannot be deleted"
         return
-    operations = ", ".join([*proof.operations, *([LIST] if recipe.listing else [])])
-    line = f"proved    {recipe.candidate.item}: {operations}" + (
-        f" ({', '.join(proof.fields)})" if proof.fields else ""
-    )
-    yield line + (f"; not checked: {', '.join(recipe.unchecked)}" if is_brief and recipe.unchecked else "")
-    for names, reason in _by_reason({} if is_brief else recipe.unchecked):
+    operations = [f"{name} ({', '.join(proof.fields)})" if name == UPDATE else name for name in proof.operations]
+    line = f"proved    {recipe.candidate.item}: {', '.join([*operations, *([LIST] if recipe.listing else [])])}"
+    omitted = {f"{method} requests": why for method, why in recipe.unsent.items()} | dict(recipe.unchecked)
+    yield line + (f"; not checked: {', '.join(omitted)}" if is_brief and omitted else "")
+    for names, reason in _by_reason({} if is_brief else omitted):
         yield f"{_INDENT}not checked: {names}: {reason}"
     if recipe.ignored:
         yield f"{_INDENT}warning: edits of {', '.join(recipe.ignored)} succeed without effect"

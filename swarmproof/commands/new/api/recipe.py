@@ -45,6 +45,8 @@ class Recipe:
     #: The declared fields whose edits succeed without effect, and the reason for each other that is not in `fields`.
     ignored: tuple[str, ...] = ()
     unchecked: Mapping[str, str] = field(default_factory=dict)
+    #: The reason for each declared method of an update that the load does not send.
+    unsent: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
     def described(cls, candidate: Candidate, ids: Mapping[str, str]) -> "Recipe":

@@ -1,7 +1,7 @@
 """What is never tried: anything that may send mail, call other addresses, run code or change credentials.
 
 Names are compared word by word, so `description` is not taken for `script`. They are only a first filter: the user
-sees the endpoints before the first write, and no body ever contains an address.
+sees the endpoints before the first write, and no body ever contains an address that leads anywhere.
 """
 
 import re
@@ -151,9 +151,15 @@ def why_field_is_refused(name: str, schema: Any) -> str:
     return _refused_word(name, is_path=False)
 
 
+def names_mailbox(name: str) -> bool:
+    """Return whether a member only records an e-mail address. `notify_email` and `owner_email` ask for more."""
+    match = re.fullmatch(r"(.*_)?e?mail(_address)?", "_".join(map(singular, words(name))))
+    return match is not None and not _refused_word(match[1] or "", is_path=False)
+
+
 def may_be_sent_empty(name: str) -> bool:
     """A list of no links or members does nothing. One of no commands still shows what the resource is for."""
-    return _SUSPECT_ANYWHERE.keys().isdisjoint(map(singular, words(name)))
+    return names_mailbox(name) or _SUSPECT_ANYWHERE.keys().isdisjoint(map(singular, words(name)))
 
 
 @lru_cache(_CACHED_NAMES)

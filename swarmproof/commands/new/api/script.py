@@ -165,6 +165,7 @@ class Locustfile:
                 "fields": (recipe.fields, ()),
                 "ignored": (recipe.ignored, ()),
                 "unchecked": ({self._login.shown(k): self._login.shown(v) for k, v in recipe.unchecked.items()}, {}),
+                "unsent": (recipe.unsent, {}),
             }
         arguments = [self._argument(key, value) for key, (value, default) in given.items() if value != default]
         method = "parent" if candidate.only_parent else "resource"

@@ -111,7 +111,7 @@ class Updates:
         while trial.proof.ok and ((recipe := self._revised(trial)) != trial.recipe or is_vetting):
             trial, is_vetting = self._prove(recipe, False), False
         unused = {UPDATE: self._why_not} if self._why_not and not trial.recipe.fields else {}
-        recipe = replace(trial.recipe, unchecked={**self._other_methods(trial.recipe), **trial.recipe.unchecked})
+        recipe = replace(trial.recipe, unsent=self._other_methods(trial.recipe))
         return Found(recipe, proof=trial.proof, doubts=trial.proof.dropped, unused=unused | self._unanswered)
 
     def _other_methods(self, recipe: Recipe) -> dict[str, str]:

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from swarmproof.commands.new.api import patterns
 from swarmproof.commands.new.api.description import Node, mapping, members, number, sequence, text
-from swarmproof.commands.new.api.refusals import is_address, names_id, singular, words
+from swarmproof.commands.new.api.refusals import is_address, names_id, names_mailbox, singular, words
 from swarmproof.workloads.resources.templates import TEXT, UUID, Text
 
 _MAX_CHARS: Final = 300
@@ -20,6 +20,8 @@ _MIN_RANDOM_VALUES: Final = 10**8
 #: What a pattern must allow to be taken as allowing every TEXT, or every UUID.
 _TEXT_SAMPLES: Final = ("sp0123456789", "spabcdefabcd", "spa1b2c3d4e5")
 _UUID_SAMPLES: Final = ("01234567-89ab-4cde-8f01-23456789abcd", "fedcba98-7654-4321-b0fe-dcba98765432")
+#: RFC 2606 reserves the domain, so no mail reaches anybody. Common validators refuse `.invalid` and `.test`.
+MAILBOX: Final = Text(12, suffix="@example.com")
 
 #: By the format's letters in lowercase.
 _BY_FORMAT: Final = {
@@ -136,6 +138,11 @@ def takes_text(schema: Node, name: str) -> bool:
     """Return whether it allows every TEXT."""
     is_special = is_listed(schema) or is_numeric(schema) or format_of(schema) == "uuid" or _formatted(schema, name)
     return schema["type"] in ("string", "") and not is_special and all(_fits(schema, one) for one in _TEXT_SAMPLES)
+
+
+def takes_mailbox(schema: Node, name: str) -> bool:
+    is_text = schema["type"] in ("string", "") and not is_listed(schema)
+    return is_text and names_mailbox(name) and _fits(schema, MAILBOX())
 
 
 def texts(schema: Node, name: str) -> list[Any]:

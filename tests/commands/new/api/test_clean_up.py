@@ -9,13 +9,14 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_TERMINATED, EXIT_UNKNOWN
 from tests.commands.new.api.application import PREFIX, description
-from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly, skip_warm_up
+from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly, skip_warm_up, undeleted
 from tests.commands.new.elsewhere import DEADLINE_S
 
 EXTENDED = pytest.mark.extended
@@ -39,7 +40,9 @@ def verdict_in(folder):
 
 
 def warned(output):
-    return set(re.findall(rf"{PREFIX}(\S+) may be left behind", output))
+    (warning,) = re.findall(r"may be left behind.*", output)
+    file = re.search(r"/\S+/left-behind.txt", warning)
+    return set(re.findall(rf"(?m)(?:^|remove: ){PREFIX}(\S+): ", Path(file[0]).read_text() if file else warning))
 
 
 @pytest.mark.sample(1)
@@ -71,7 +74,7 @@ def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, ca
     app.description, app.intercept = description(FOLDERS), keep
     with suppress(NewFilesError):
         new_api(app, tmp_path)
-    listed = re.findall(rf"{PREFIX}(\S+) could not be deleted", capsys.readouterr().out)
+    listed = undeleted(capsys.readouterr().out)
     assert app.objects
     assert sorted(listed) == sorted(path for path, one in app.objects.items() if "deleted" not in one)
 

@@ -47,6 +47,11 @@ def declared(folder: Path) -> dict[str, dict[str, str]]:
     }
 
 
+def undeleted(output: str) -> list[str]:
+    """The paths in the first such warning."""
+    return re.findall(rf"{PREFIX}(\S+)", output.partition("could not be deleted")[2].partition("\n")[0])
+
+
 def skip_warm_up(folder: Path) -> None:
     plan = folder / "plan.toml"
     plan.write_text(re.sub(r"(warm_up|spawn_rate) = .*\n", "", plan.read_text()))
@@ -197,7 +202,7 @@ def test_objects_that_cannot_be_deleted_are_listed(app, tmp_path, capsys) -> Non
         new_api(app, tmp_path)
     said = capsys.readouterr().out
     assert app.objects
-    assert all(f"{PREFIX}{path} could not be deleted" in said for path in app.objects)
+    assert sorted(undeleted(said)) == sorted(app.objects)
 
 
 @pytest.mark.parametrize(("headers", "said"), [([], "a login is needed"), ([LOGIN], "the login was not accepted")])
@@ -375,3 +380,14 @@ def test_a_command_that_fails_gets_a_message_and_leaves_nothing(tmp_path, monkey
         new_api("/openapi.json", tmp_path, command="false {port}")
     assert str(tmp_path) not in str(error.value)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_required_mailbox_and_a_list_that_must_have_an_item_are_filled_in(app, tmp_path) -> None:
+    line = {"required": ["unit"], "properties": {"unit": {"enum": ["kg", "m"]}}}
+    members = {"email": {"type": "string", "format": "email"}, "lines": {"type": "array", "items": line}}
+    app.description = description(resource("/folders/", "/folders/{id}/", ("title", *members), "put", **members))
+    app.intercept = lambda method, _, sent: method in ("POST", "PUT") and not sent["lines"] and (400, "it is empty")
+    new_api(app, tmp_path)
+    mailboxes = [sent["email"] for method, _, sent, _ in app.writes if method == "POST"]
+    assert all(mailbox.endswith("@example.com") and mailboxes.count(mailbox) == 1 for mailbox in mailboxes)
+    assert (declared(tmp_path)["folders"]["fields"], app.objects) == ("['body', 'title']", {})

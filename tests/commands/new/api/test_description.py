@@ -247,6 +247,9 @@ def test_the_number_of_tried_resources_is_limited() -> None:
     [
         {"callbackUrl": TEXT},
         {"to": {"type": "string", "format": "email"}},
+        {"notify_email": TEXT},
+        {"owner_email": TEXT},
+        {"email": TEXT | {"pattern": "@corp.invalid$"}},
         {"password": TEXT},
         {"spec": requiring(command={"type": "array"})},
         {"folder_id": {"type": "integer"}},
@@ -267,12 +270,12 @@ def test_an_integer_that_may_be_an_id_is_none_that_exists() -> None:
 
 def test_a_refusal_adds_the_members_that_it_names_unless_they_are_dangerous() -> None:
     where = {"type": "string", "example": "example.invalid", "default": "a@example.invalid"}
-    properties = {"title": TEXT, "dueDate": {"type": "string", "format": "date"}, "email": TEXT, "place": where}
+    properties = {"title": TEXT, "dueDate": {"type": "string", "format": "date"}, "phone": TEXT, "place": where}
     made = builder({"properties": properties | {"size": {"type": "integer"}}})
     assert made.template() == {"title": templates.TEXT}
-    assert made.repair({"message": "due_date, email and place are required", "input": {"size": None}})
+    assert made.repair({"message": "due_date, phone and place are required", "input": {"size": None}})
     assert made.template() == {"title": templates.TEXT, "dueDate": "2031-01-12", "place": templates.TEXT}
-    assert not made.repair("email and place are invalid")
+    assert not made.repair("phone and place are invalid")
     assert "invalid" not in str(made.template())
 
 

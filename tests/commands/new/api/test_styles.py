@@ -78,12 +78,14 @@ def test_a_field_race_is_found_whatever_the_fields_are_called(tmp_path) -> None:
 
 
 @pytest.mark.extended
-def test_duplicates_are_found_on_later_pages_of_the_list(tmp_path) -> None:
+def test_duplicates_are_found_on_later_pages_of_the_list_and_deleted(tmp_path) -> None:
     with serving(Library("pages")) as app:
         new_api(app, tmp_path)
         app.intercept = lambda method, _, sent: method == "POST" and app.add(sent) and None
+        of_another_test = app.add({"label": "sp0123456789", "note": "sp0123456789"})
         done = run_briefly(tmp_path, "-t", "2s")
     assert (done.returncode, "duplicate" in done.stdout) == (1, True), done.stdout
+    assert list(app.books.values()) == [app.theirs, of_another_test]
 
 
 @pytest.mark.parametrize("runs", [False, pytest.param(True, marks=pytest.mark.extended)])
@@ -93,9 +95,13 @@ def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> Non
         assert not runs or run_briefly(tmp_path, "-t", "2s").returncode == 0
     books, said = declared(tmp_path)["books"], capsys.readouterr().out
     assert set(re.findall(r"'(\w+)'", books["fields"])) == app.members.keys() - {"email", "isbn"}
-    for name in ("email", "isbn", "PUT"):
+    for name in ("email", "isbn"):
         assert f"{name}: {ast.literal_eval(books['unchecked'])[name]}" in said
         assert not runs or any(name in line for line in verdict_in(tmp_path)["not_checked"])
+    assert f"PUT requests: {ast.literal_eval(books['unsent'])['PUT']}" in said
+    if runs:
+        assert evidence_in(tmp_path)["unsent_requests"] == ["PUT /books/{id}"]
+        assert sorted(evidence_in(tmp_path)["unchecked_fields"]) == ["books.email", "books.isbn"]
 
 
 @pytest.mark.extended
