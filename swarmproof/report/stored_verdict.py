@@ -205,6 +205,7 @@ class OtherEvidence(JsonRecord):
     damaged_files: Mapping[str, str] = EMPTY
     marks: Sequence[WriteMark] = ()
     unplanned_outages: Sequence[UnplannedOutage] = ()
+    unsent_requests: Sequence[str] = ()
     invariant: str | None = None
     unchecked_fields: Sequence[str] = ()
     requests: Sequence[NameRecovery] = ()

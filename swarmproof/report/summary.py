@@ -221,7 +221,12 @@ class _Writer:
             parts = [answer.sentence, died]
         if omitted := len(self._result.not_checked):
             fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]
-            named = f", including the field{'s' if fields[1:] else ''} {name_some(fields)}" if fields else ""
+            requests = [request for check in self._stored.checks for request in check.facts.unsent_requests]
+            kinds = {"request": requests, "field": fields}
+            listed = [
+                f"the {kind}{'s' if names[1:] else ''} {name_some(names)}" for kind, names in kinds.items() if names
+            ]
+            named = f", including {' and '.join(listed)}" if listed else ""
             things = "things were" if omitted > 1 else "thing was"
             parts.append(f"{count(omitted)} {things} not checked{named} (--details)")
         return "; ".join(filter(None, parts))
