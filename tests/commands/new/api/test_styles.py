@@ -92,7 +92,9 @@ def test_duplicates_are_found_on_later_pages_of_the_list_and_deleted(tmp_path) -
 def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> None:
     with serving(Library("wide")) as app:
         new_api(app, tmp_path)
-        assert not runs or run_briefly(tmp_path, "-t", "2s").returncode == 0
+        if runs:
+            done = run_briefly(tmp_path, "-t", "2s")
+            assert (done.returncode, "including the request PUT" in done.stdout) == (0, True), done.stdout
     books, said = declared(tmp_path)["books"], capsys.readouterr().out
     assert set(re.findall(r"'(\w+)'", books["fields"])) == app.members.keys() - {"email", "isbn"}
     for name in ("email", "isbn"):
