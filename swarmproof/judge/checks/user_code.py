@@ -12,7 +12,9 @@ from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rules import RULES
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.evidence import Place, Raised
@@ -46,7 +48,7 @@ def check(case: Case) -> Check | None:
     accounting, users = Accounting(case), case.info.load.users or 1
     observations: list[Observation] = []
     found: list[_Finding] = []
-    excused = 0
+    excused, outages = 0, _violating_outages(case, accounting)
     for place, what in raised.items():
         omission = _omission(case, place, what)
         kind = DOUBTFUL_ASSERT if omission else FAILED_ASSERT if place.is_check else SCRIPT_EXCEPTION
@@ -57,9 +59,13 @@ def check(case: Case) -> Check | None:
         delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, case.latency, users)
         if caused.total() + delayed.total() == what.count:
             caused += delayed
-        excused += caused.total()
+        # These are symptoms of an outage that fails the run anyway, and no flaw of the test.
+        later = Counter() if place.is_check else what.after_loss - caused
+        in_outages = sum(count for at_s, count in later.items() if any(at_s in seconds for seconds in outages))
+        explained = min(caused.total() + in_outages, what.count)
+        excused += explained
         observations += [observe(at_s * NS_PER_S, None, count) for at_s, count in sorted(caused.items())]
-        if (others := what.count - caused.total()) > 0:
+        if (others := what.count - explained) > 0:
             observations.append(observe(None, None, others))  # without a time, no fault explains it
             if not accounting.explanation(observations[-1]):
                 found.append(_Finding(place, what.message, others, omission))
@@ -89,6 +95,16 @@ def check(case: Case) -> Check | None:
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     return answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", in_full=reason), evidence)
+
+
+def _violating_outages(case: Case, accounting: Accounting) -> set[range]:
+    """Return the seconds of the outages after faults that missed their deadline, and are not tolerated."""
+    return {
+        range(outage.from_ns // NS_PER_S, outage.to_ns // NS_PER_S + 2)  # the users take a moment to stop
+        for outage in of_impacts(case)
+        if outage.from_ns and outage.to_ns and RULES[outage.kind].effect == INVALID
+        if not accounting.explanation(outage)
+    }
 
 
 def _in_fault(accounting: Accounting, at_s: int, for_s: float = 0) -> bool:

@@ -1,7 +1,7 @@
 """Which operations a fault can be felt in: those of the clients of its target, not of other servers in the run."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.registry import Registry
@@ -66,6 +66,12 @@ class Clients:
             (target.member_names_at(fault.requested_ns) or {target.name}) <= set(fault.members)
             for target in self._listening_at(",".join(addresses))
         )
+
+    def ended_all_pods(self, fault: FaultRecord, addresses: Collection[str]) -> bool:
+        """Whether it ended every pod behind these addresses. Unlike a process, a pod can vanish without a reset."""
+        entered = [target for target in self._targets if any(map(target.is_entered_at, addresses))]
+        pods = {name for target in entered for name in target.member_names_at(fault.requested_ns)}
+        return fault.ends_nodes and bool(pods) and pods <= set(fault.members)
 
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""

@@ -9,10 +9,10 @@ from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.outages.availability import HANGS_S, Availability, Sign, count_of
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import tolerated_share
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
-from swarmproof.judge.outages.periods import IDLE, Incident, Period, failures_within, outages_around
+from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, Incident, Period, failures_within, outages_around
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
@@ -63,6 +63,8 @@ class Outage:
     has_resumed: bool = False
     #: Whether it was silent from the fault until the load ended.
     has_ceased: bool = False
+    #: If it missed the deadline only by requests from before the heal that got no reply: when the last was sent.
+    stuck_since_s: float | None = None
     #: What leaves its recovery in doubt, as a clause.
     reason: str = ""
     #: How the script may have prolonged it. The state is then never `FAILS`.
@@ -270,6 +272,19 @@ def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
             yield wait
 
 
+def _stuck_since_s(line: Availability, impact: Impact, until_s: float) -> float | None:
+    signs = [*line.failures_in(0, until_s + GAP_S), *line.waits_in(0, until_s)]
+    late = [sign for sign in signs if sign.ended_s >= impact.deadline_s]
+    if not late or any(sign.ending == Ending.SUCCEEDED for sign in late):
+        return None
+    # After a long timeout, the timeline omits a shorter hang that the end of the load interrupted.
+    bursts = (burst for name in line.request_names for burst in line.latency.bursts(name or ""))
+    abandoned = (burst for burst in bursts if burst.ending == Ending.ABANDONED)
+    retries_s = (burst.last_sent_s for burst in abandoned if burst.last_ended_s - burst.last_sent_s >= impact.bound_s)
+    sent_s = max([*(sign.sent_s for sign in signs), *retries_s]) + line.blur_s
+    return sent_s if sent_s < impact.healed_s else None
+
+
 def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -> Outage:
     successes, deadline_s, blur_s = line.successes, impact.deadline_s, line.blur_s
     worked_s = successes.after(impact.begin_s + IN_FLIGHT_S + blur_s)
@@ -291,6 +306,8 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
 
     if any(map(misses_deadline, found)):
         outage.state = State.FAILS
+        if all(part.symptom in (FAILED, HUNG) for part in found):
+            outage.stuck_since_s = _stuck_since_s(line, impact, outage.last_s)
     elif not outage.has_ended:
         outage.state = State.OPEN
     elif not found and worked_s == math.inf:

@@ -37,6 +37,7 @@ from swarmproof.judge.outages.periods import (
     narrowed,
     outages_around,
 )
+from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
@@ -210,12 +211,22 @@ def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients
             restarts_s += (impact.begin_s + (0 if fault.kind in IN_TURN else fault.figures.get("away_s") or 0),)
         impact.restarts_s = restarts_s
         for name, outage in impact.outages.items():
+            if _missed_the_restart(outage, impact) and clients.ended_all_pods(fault, latency.evidence.destinations):
+                outage.state, outage.script_cause = State.OPEN, ScriptCause(Omission.TIMEOUT, impact.begin_s)
             # One that ended with the fault, give or take the clients' backoff, was not prolonged.
-            if not outage.has_ended or outage.last_s > impact.healed_s + RELAPSE_S:
+            elif not outage.has_ended or outage.last_s > impact.healed_s + RELAPSE_S:
                 cause = impact.script_cause(latency, name)
                 if cause and (not outage.has_ended or outage.last_s > cause.since_s + RELAPSE_S):
                     outage.script_cause = cause
                     outage.state = State.OPEN if outage.state is State.FAILS else outage.state
+
+
+def _missed_the_restart(outage: Outage, impact: Impact) -> bool:
+    """Whether all late requests were sent before the victims were restarted, or their replacements were ready."""
+    fault = impact.fault
+    if outage.state is not State.FAILS or outage.stuck_since_s is None or fault.kind in IN_TURN:
+        return False
+    return outage.stuck_since_s < impact.begin_s + (fault.times.away_s or math.inf)
 
 
 def _is_covered(incident: Incident, impact: Impact) -> bool:

@@ -17,6 +17,7 @@ class Omission(Enum):
 
     SETUP = SETUP_REMEDY
     DIAL = "the script did not replace its lost connection (catch the error and connect again)"
+    TIMEOUT = "its users went on waiting for pods that were gone (give the requests a timeout)"
 
 
 class ScriptCause(NamedTuple):

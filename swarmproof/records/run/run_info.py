@@ -128,6 +128,10 @@ class TargetInfo(JsonRecord):
     #: By kind of finding.
     advice: Mapping[str, AdviceInfo] = EMPTY
 
+    def is_entered_at(self, address: str) -> bool:
+        """Whether a `host:port` is among the `entrances`."""
+        return not {address, f"{address.rpartition(':')[0]}:*"}.isdisjoint(self.entrances or ())
+
     def member_names_at(self, at_ns: int) -> set[str]:
         return {member.name for member in self.members if member.is_needed_at(at_ns)}
 

@@ -25,7 +25,7 @@ from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
-from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
+from swarmproof.judge.outages.reconnects import Omission, ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
@@ -42,6 +42,8 @@ _UNRECOVERED: Final = {
     (False, True): OPEN_OUTAGE,
 }
 DECISIVE: Final = frozenset({*_UNRECOVERED.values(), LATE_RECOVERY})
+
+_TIMEOUTS: Final = "timeout=, or a FastHttpUser's network_timeout and connection_timeout"
 
 
 def of_impacts(case: Case) -> Iterator[Observation]:
@@ -69,7 +71,11 @@ def of_impacts(case: Case) -> Iterator[Observation]:
 def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
     """Return a clause about a name that did not recover in time, or is not known to have."""
     last, end_s = case.impacts[-1], case.outages.requests.end_s
+    timeout = f"a timeout well below {impact.bound_s:g} s ({_TIMEOUTS})"
     if cause := outage.script_cause:
+        if cause.omission is Omission.TIMEOUT:
+            text = "hung in requests sent before the new pods were ready, and did not try those in time"
+            return Advised(text, f"give the requests {timeout}")
         text = f"did not recover in time, but {cause.omission.value}"
         return Advised(text, "let the script connect and log in again after a lost connection", in_full=text)
     alike = [
@@ -83,6 +89,9 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
         after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
         seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after the heal"
         step = "see in the server's log why it still fails"
+        if all(other.stuck_since_s is not None for other in alike):
+            seen = f"requests sent before the heal were still unanswered {after_s:.0f} s after it"
+            step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
         if end_s < impact.deadline_s + LATE_WATCH_S and not outage.has_resumed and case.info.ending.cap_s is None:
             step += f"; if it may only be slow, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
         return Advised(f"did not recover: {seen}", step)

@@ -169,8 +169,7 @@ def shared_targets(case: Case) -> dict[str, str]:
 
 
 def _leads_to(targets: Sequence[TargetInfo], address: str) -> bool:
-    spellings = {address, f"{address.rpartition(':')[0]}:*"}
-    return any(not spellings.isdisjoint(target.entrances or ()) for target in targets)
+    return any(target.is_entered_at(address) for target in targets)
 
 
 def _writes_elsewhere(latency: LatencyStore, leads_to_plan: Callable[[str, int, bool], bool]) -> Iterator[str]:
