@@ -86,6 +86,7 @@ class EndsTheProcess(Signal):
 class Kill(EndsTheProcess):
     name = "kill"
     summary = "SIGKILL: crashes the process; its data is kept"
+    effect_within_s = 10.0  # on a busy machine, even a killed process takes seconds to exit
     recipes = (
         Recipe("{main}", rank=10),  # first of all: it measures how long a failover takes
         Recipe("{leader} cut_links=300ms", rank=40),
