@@ -208,6 +208,8 @@ class OtherEvidence(JsonRecord):
     unsent_requests: Sequence[str] = ()
     invariant: str | None = None
     unchecked_fields: Sequence[str] = ()
+    #: How many of the script's exceptions only followed from such a request.
+    after_requests_broken_by_faults: int = 0
     requests: Sequence[NameRecovery] = ()
     lost_writes: int = 0
     lost_at_least: bool = False

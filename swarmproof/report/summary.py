@@ -28,6 +28,7 @@ from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.losses import kept_text, losses_by_check
 from swarmproof.report.topics.recovery import fault_story, injected, recovery_text
 from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
+from swarmproof.report.topics.suggestions import suggestion
 
 LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
 QUESTIONS: Final = {
@@ -102,7 +103,7 @@ class _Writer:
             for question, text in zip(Question, texts, strict=True)
         )
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
-        steps = tuple(map(redact, decision.next_steps or [self._suggestion()]))
+        steps = tuple(map(redact, decision.next_steps or [suggestion(self._contents, decision)]))
         remarks = tuple(remarks_of(self._contents, result, untold))
         return Summary(result.headline, result.colour, redact(reason), rows, steps, remarks)
 
@@ -235,16 +236,3 @@ class _Writer:
         phases = self._contents.info.phases
         is_open = self._answers[RECOVERY].value is Value.UNKNOWN
         return is_open and bool(phases) and phases[-1].name in (FAULTS, DEADLINE)
-
-    def _suggestion(self) -> str:
-        """For a run that passed: how to deal with an observation, or to ask a question that it left out."""
-        if noted := self._decision.noted:
-            steps = (finding.next_step for finding in noted if finding.next_step)
-            return next(steps, "find the cause of what was observed, or add it to `tolerate` if it is expected")
-        if dead_users(self._contents):
-            return "handle failed requests in on_start, so that all users keep running"
-        if self._contents.info.targets and not injected(self._contents):
-            return "nothing to fix; to test the recovery, inject a fault, or let `swarmproof explore` choose some"
-        if injected(self._contents) and self._answers[DATA].value is Value.NOT_ASKED:
-            return "nothing to fix; if the system stores data, add a Ledger to check that none is lost"
-        return "nothing to fix"

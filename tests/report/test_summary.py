@@ -36,7 +36,9 @@ def passed(name: str, **evidence: object) -> Check:
     return Check(name, "valid", "it passed", evidence, examined=Examined(1))
 
 
-def killed(folder, *checks: Check, during: Callable[[int], tuple[int, int]] = lambda _: (MS, FAILED)) -> Contents:
+def killed(
+    folder, *checks: Check, during: Callable[[int], tuple[int, int]] = lambda _: (MS, FAILED), **fields
+) -> Contents:
     """200 requests of 64 ms in 20 s. `during` gives the time and outcome of the 40 that meet the kill."""
     recorder, store = LatencyRecorder(), LatencyStore(None, 100 * S, 120 * S)
     for at_ns in range(100 * S, 120 * S, 100 * MS):
@@ -45,7 +47,7 @@ def killed(folder, *checks: Check, during: Callable[[int], tuple[int, int]] = la
     store.add(recorder.take())
     times = {"requested_ns": 110_500 * MS, "effect_ns": 110_500 * MS, "healed_ns": 114_500 * MS}
     fault = FaultRecord(1, "kill", "server", "server", took_effect=True, figures={"away_s": 2.0}, **times)
-    contents = Contents(RunDirectory(folder), faults=[fault], latency=store)
+    contents = Contents(RunDirectory(folder), faults=[fault], latency=store, **fields)
     usual = [passed("protocol"), passed("generator"), passed("liveness", recovery={"after_s": 4.01})]
     contents.use_verdict(Verdict([*usual, *checks]))
     return contents
@@ -145,3 +147,16 @@ def test_any_value_of_a_verdict_may_be_damaged(invalid):
             assert detail_lines(contents)
             assert render_junit(contents)
         holder[key] = original
+
+
+@pytest.mark.parametrize(
+    ("facts", "advice"),
+    [
+        ({}, "--threshold 'recovery < 7s'"),
+        ({"thresholds": {"fail_ratio before faults": "< 1%"}}, "--threshold 'recovery < 7s'"),
+        ({"thresholds": {"recovery": "< 5s"}}, "nothing to fix"),
+        ({"load": {"lagged_seconds": list(range(100, 110))}}, "generator"),
+    ],
+)
+def test_a_pass_with_failures_or_a_busy_generator_has_a_next_step(tmp_path, facts, advice):
+    assert advice in answers_in(printed(killed(tmp_path, facts=facts)))["next"]

@@ -35,6 +35,8 @@ MAX_THROTTLED_SHARE = 0.03
 #: Tasks that never started are in no percentile. At the end, those of this many seconds may still be waiting, or two.
 _MAX_BACKLOG_S = 0.5
 
+RELIEVE_GENERATOR = "lower the load, give the generator idle cores and more workers, or remove calls that block it"
+
 _REASONS_NAMED = 3
 _PATHS_NAMED = 10
 
@@ -57,7 +59,8 @@ def check(case: "Case") -> Check | None:
     if load.rate_counts == TASKS:
         troubles += _of_tasks(case)
     if lag_s is not None and lag_s > MAX_HUB_LAG_S:
-        troubles.append(f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late")
+        text = f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late"
+        troubles.append(Advised(text, RELIEVE_GENERATOR, in_full=text))
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         troubles.append(
             Advised(

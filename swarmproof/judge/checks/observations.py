@@ -1,8 +1,10 @@
 """The check `observations`: what the run's processes reported as abnormal, and failed requests."""
 
+import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import services
@@ -50,33 +52,41 @@ def failed_requests(case: Case) -> Iterator[Observation]:
     latency, accounting = case.latency.measured(), Accounting(case)
     tolerated = {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
     attempts = case.latency.rows_in(Role.CONNECT)
-    if latency is not case.latency:  # no threshold covers the warm-up
-        names = [name for name in case.latency.operations() if name not in tolerated and name not in attempts]
-        whole, later = (_outside_faults(store, names, accounting) for store in (case.latency, latency))
-        if whole > later:
-            yield Observation(FAILED_REQUESTS, "", f"{plural(whole - later, 'request')} failed in the warm-up")
     limited = limited_failures(case) | tolerated
+    untolerated = [name for name in case.latency.operations() if name not in tolerated and name not in attempts]
+    names = [name for name in latency.operations() if limited.isdisjoint((name, None)) and name not in attempts]
+    outside = _outside_faults(latency, names, accounting)
+    later = {name: _outside_faults(latency, [name], accounting) for name in untolerated}
+    # No threshold covers the warm-up.
+    early = {name: _outside_faults(case.latency, [name], accounting) - later[name] for name in untolerated}
+    step = _step_for([name for name in untolerated if early[name] > 0 or (later[name] > 0 and name in names)])
+    if (in_warm_up := sum(early.values())) > 0 >= outside:
+        yield Observation(FAILED_REQUESTS, "", f"{plural(in_warm_up, 'request')} failed in the warm-up", next_step=step)
     if refused := _outside_faults(case.latency, [name for name in attempts if name not in limited], accounting):
         where = " outside the faults" if accounting.windows else ""
         yield Observation(FAILED_REQUESTS, "", f"{plural(refused, 'connection attempt')} failed{where}")
     if None in limited:
         return
-    names = [name for name in latency.operations() if name not in limited and name not in attempts]
     yield from never_worked(case, latency, names)
     total = sum(latency.outcomes()[:3])
     failed = sum(latency.outcomes(name)[1] for name in names)
-    outside = _outside_faults(latency, names, accounting)
     is_healed = all(impact.healed_s < case.latency.span().end_s for impact in case.impacts)
     if outside <= 0 and is_healed and case.info.ending.cause == DECIDED:
         return  # their share only reflects that the load ended as soon as it could
     if failed > total * _MOST and outside <= 0:
         text = f"{grouped(failed)} of {grouped(total)} requests failed (all during faults, but over half of the load)"
         yield Observation(FAILED_REQUESTS, "", text, next_step="run longer, or add --tolerate failures")
-    elif failed > total * _MOST or 0 < failed == outside:
-        yield Observation(FAILED_REQUESTS, "", f"{grouped(failed)} of {grouped(total)} requests failed")
     elif outside > 0:
         text = f"{grouped(outside)} of {grouped(total)} requests failed outside the faults"
-        yield Observation(FAILED_REQUESTS, "", text)
+        if failed > total * _MOST or failed == outside:
+            text = f"{grouped(failed)} of {grouped(total)} requests failed"
+        text += f", and {grouped(in_warm_up)} in the warm-up" if in_warm_up > 0 else ""
+        yield Observation(FAILED_REQUESTS, "", text, next_step=step)
+
+
+def _step_for(names: Sequence[str]) -> str:
+    tolerance = shlex.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
+    return f"see why {name_some(names, 2)} failed; if that is expected, add --tolerate {tolerance}"
 
 
 def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:

@@ -224,7 +224,13 @@ RULES: Final[dict[str, Rule]] = {
         next_step="see in `kubectl get events` who removed it, or add --tolerate restarts",
     ),
     services.SCALED_WORKLOAD: Rule(
-        TEST, "An autoscaler or somebody else changed its number of replicas", NOTED, is_always_listed=True
+        TEST,
+        "A workload was scaled, other than by an autoscaler in the plan's manifests; a `command` fault explains it",
+        NOTED,
+        True,
+        is_always_listed=True,
+        causes=("command",),
+        next_step="if no autoscaler did that, see in `kubectl get events` who did",
     ),
     services.KUBERNETES_WARNING: Rule(RECOVERY, "Kubernetes recorded a warning event about a workload", NOTED, True),
     services.FAILED_HEAL: Rule(
@@ -271,7 +277,8 @@ RULES: Final[dict[str, Rule]] = {
         "A thread or greenlet of the script had yet to reach an `assert` when the test ended",
         UNKNOWN,
         tolerances=("unfinished",),
-        next_step="join the thread in `on_stop`, or add --tolerate unfinished",
+        next_step="join it in `on_stop` if a user started it, otherwise in a `test_stop` listener; "
+        "or add --tolerate unfinished",
     ),
     load.SCRIPT_EXCEPTION: Rule(
         TEST,

@@ -32,6 +32,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
     problems = result.decision.problems if result.decision else []
     load = contents.info.load
     is_script_blamed = any(finding.check == "user code" for finding in problems)
+    has_other_failures = result.decision and any(found.kind == FAILED_REQUESTS for found in result.decision.noted)
     # A wrong reply also fails its request, and the protocol's finding has stated it.
     are_failures_stated = problems and 0 < wrong_replies(contents) == sum(row.count or 0 for row in load.errors)
     untold = [finding for finding in untold if not (are_failures_stated and finding.kind == FAILED_REQUESTS)]
@@ -40,9 +41,9 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "exit": [result.exit_note],
         "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
-        "failed": [] if are_failures_stated else _failed_requests(load, 2 if problems else 1),
+        "failed": [] if are_failures_stated else _failed_requests(load, 2 if problems or has_other_failures else 1),
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
-        "script": [] if is_script_blamed else [_exceptions(load)],
+        "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
         "note": list(_notes(contents, result)),
     }
@@ -60,6 +61,12 @@ def dead_users(contents: Contents) -> str:
         return ""
     users = int(contents.info.load.users or 0)  # a load shape has no such number, and replaces the dead
     return f"{f'{count(died)} of ' if died <= users else ''}{some(max(died, users), 'user')} died of an exception"
+
+
+def was_often_overloaded(contents: Contents) -> bool:
+    """Whether the generator was."""
+    span = contents.latency.span()
+    return len(contents.info.load.lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s))
 
 
 def _by_kind(findings: Sequence[Finding]) -> list[str]:
@@ -107,6 +114,13 @@ def _failed_requests(load: LoadInfo, shown: int) -> list[str]:
     return texts
 
 
+def _are_exceptions_from_faults(contents: Contents) -> bool:
+    """Whether each only repeats a request that a fault broke, as `.json()` does, and no user died of it."""
+    raised = sum(what.count for what in contents.latency.evidence.raised.values())
+    excused = contents.stored.check("user code").facts.after_requests_broken_by_faults
+    return 0 < raised <= excused and not dead_users(contents)
+
+
 def _exceptions(load: LoadInfo) -> str:
     if not (raised := failures_of(LoadInfo(user_errors=load.user_errors).to_json())):
         return ""
@@ -127,6 +141,5 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
         more = and_more(len(explained) - 1, before="; ", after=" (--details)")
         yield f"{ruling.sentence}, explained by {ruling.explained_by}{more}"
     yield from contents.warnings
-    load, span = contents.info.load, contents.latency.span()
-    if len(load.lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s)):
-        yield busy_seconds_text(load)
+    if was_often_overloaded(contents):
+        yield busy_seconds_text(contents.info.load)

@@ -36,6 +36,8 @@ class WorkloadSpec(NamedTuple):
     #: Replicas are named by this text and a number, which counts from `first_number`.
     prefix: str = ""
     first_number: int = 1
+    #: The numbers of replicas that an autoscaler in the manifests may choose.
+    autoscaled: range = range(0)
 
     def member_name(self, index: int) -> str:
         return f"{self.prefix}{self.first_number + index}"
@@ -207,23 +209,24 @@ class Definition:
                     f"workloads: there is no {name!r} with replicas in {self.where}; {choices(name, names)}"
                 )
         bodies = [one for one in bodies if one["metadata"]["name"] in (chosen or names)]
-        workloads = {one["metadata"]["name"]: _spec_of(one, names, self._replicas(one)) for one in bodies}
+        workloads = {one["metadata"]["name"]: self._workload(one, names) for one in bodies}
         if len(workloads) < len(bodies):
             twice = next(name for name in workloads if names.count(name) > 1)
             raise ValueError(f"a Deployment and a StatefulSet in {self.where} are both called {twice}")
         return workloads
 
-    def _replicas(self, body: Object) -> int:
+    def _workload(self, body: Object, others: Sequence[str]) -> WorkloadSpec:
         """A copy starts within the limits of its autoscaler, which would otherwise enforce them under load."""
         replicas: int = body["spec"].get("replicas") or 1
+        autoscaled = range(0)
         for autoscaler in self.of_kind("HorizontalPodAutoscaler").values():
             spec = autoscaler["spec"]
             if f"{spec['scaleTargetRef']['kind']}/{spec['scaleTargetRef']['name']}" == title(body):
                 least, most = spec.get("minReplicas") or 1, spec.get("maxReplicas")
                 if not (type(least) is type(most) is int and 1 <= least <= min(most, _MAX_REPLICAS)):
                     raise ValueError(f"{title(autoscaler)} has no valid minReplicas and maxReplicas")
-                replicas = min(max(replicas, least), most)
-        return replicas
+                replicas, autoscaled = min(max(replicas, least), most), range(least, most + 1)
+        return _spec_of(body, others, replicas)._replace(autoscaled=autoscaled)
 
 
 def hosts_of(ingress: Object) -> list[str]:

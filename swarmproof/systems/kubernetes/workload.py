@@ -200,7 +200,7 @@ class Workload:
             self._note_availability()
 
     def _note_scaling(self, before: int, after: int) -> None:
-        self.incidents.note_scaling(before, after)
+        self.incidents.note_scaling(before, after, is_planned=after in self.spec.autoscaled)
         if after > before and self.incidents.is_started:
             if time.monotonic() > self._growing_until:
                 self._replicas_before = before

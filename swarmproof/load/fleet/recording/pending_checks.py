@@ -60,7 +60,7 @@ class PendingChecks:
         def note(evidence: Evidence) -> None:
             for code in codes:
                 where = f"{code.co_qualname} ({Path(code.co_filename).name}:{code.co_firstlineno})"
-                text = f"{where} had not reached its assert {_GRACE_S:g} s after the load; wait for it in `test_stop`"
+                text = f"{where} had not reached its assert {_GRACE_S:g} s after the load"
                 evidence.observe(UNFINISHED_CHECK, code.co_name, text)
 
         listener_errors.record(note)

@@ -81,8 +81,12 @@ class Incidents:
         absence = Absence(service=subject, down_ns=time.monotonic_ns(), probes_s=probes_s)
         self._add(UNHEALTHY, subject, f"{subject} was not ready (pod {pod.name})", pod, absence)
 
-    def note_scaling(self, before: int, after: int) -> None:
-        self._add(SCALED_WORKLOAD, self._name, f"{self._name} was scaled from {before} to {after} replicas")
+    def note_scaling(self, before: int, after: int, *, is_planned: bool) -> None:
+        text = f"{self._name} was scaled from {before} to {after} replicas"
+        if not is_planned:
+            self._add(SCALED_WORKLOAD, self._name, text)
+        elif self.is_started:
+            self._say(f"{text}, within the limits of its autoscaler")
         if not after:
             self._add(REMOVED_POD, self._name, f"{self._name} was unavailable, having been scaled to 0")
 

@@ -11,12 +11,13 @@ from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.monitoring.events import Events
 from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.workload import Workload
+from tests.systems.kubernetes.state.objects import autoscaler
 from tests.systems.kubernetes.target_manifests import workload
 
 
 class Scaled(Workload):
-    def __init__(self, folder: Path, kind: str, *pods: str) -> None:
-        spec = Definition(None, "shop", [workload("web", len(pods), kind)], ()).workloads["web"]
+    def __init__(self, folder: Path, kind: str, *pods: str, others: tuple = ()) -> None:
+        spec = Definition(None, "shop", [workload("web", len(pods), kind), *others], ()).workloads["web"]
         namespace, logs = SimpleNamespace(get=lambda *_: self.body), Logs(None, threading.Event())
         super().__init__(spec, namespace, folder, ready_within_s=60, logs=logs, events=Events(), say=print)
         self.scale(len(pods), *pods)
@@ -71,3 +72,10 @@ def test_a_scale_up_excuses_only_new_pods_that_are_starting(pod, state, is_avail
     web.report("b", "waiting")
     web.report(pod, state)
     assert web.is_available() == is_available
+
+
+@pytest.mark.parametrize(("replicas", "kinds"), [(3, []), (4, [SCALED_WORKLOAD])])
+def test_an_autoscaler_of_the_plan_explains_scaling_within_its_limits(replicas, kinds, tmp_path: Path) -> None:
+    web = Scaled(tmp_path, "Deployment", "web-0", others=(autoscaler("web", 1, 3),))
+    web.scale(replicas)
+    assert [incident.kind for incident in web.incidents.observations(0, 2**62)] == kinds

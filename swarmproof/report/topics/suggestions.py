@@ -1,0 +1,58 @@
+"""The next step after a run that passed: how to deal with what it showed, or to ask a question that it left out."""
+
+import math
+from collections.abc import Iterator
+from typing import Final
+
+from swarmproof.judge.answers import Decision, Finding, Value
+from swarmproof.judge.checks.generator import RELIEVE_GENERATOR
+from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
+from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
+from swarmproof.judge.questions import DATA
+from swarmproof.report.contents import Contents
+from swarmproof.report.topics.recovery import injected, recovery_time
+from swarmproof.report.topics.remarks import dead_users, was_often_overloaded
+
+#: A suggested limit leaves room for the differences between runs.
+_MARGIN: Final = 1.5
+
+
+def suggestion(contents: Contents, decision: Decision) -> str:
+    if decision.noted:
+        return _for_observation(decision.noted[0])  # the one in the headline
+    if dead_users(contents):
+        return "handle failed requests in on_start, so that all users keep running"
+    if was_often_overloaded(contents):
+        return f"for reliable response times, {RELIEVE_GENERATOR}"
+    return "; ".join([_for_failures(contents), *_unasked(contents, decision)])
+
+
+def _for_observation(finding: Finding) -> str:
+    rule = RULES.get(finding.kind, DEFAULT_RULE)
+    if step := finding.next_step or rule.next_step:
+        return step
+    if rule.tolerances:
+        return f"find the cause, or add --tolerate {rule.tolerances[0]} if that is expected"
+    return "find the cause if that is unexpected; it does not fail the run"
+
+
+def _for_failures(contents: Contents) -> str:
+    """A fault explains failures and an outage, but only a threshold says that they are acceptable."""
+    total, after_s = contents.latency.summary(), recovery_time(contents).after_s
+    if not injected(contents) or not (total.failed or total.unknown or after_s):
+        return "nothing to fix"
+    limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
+    if any(
+        limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") and limit.phase in (None, DURING) for limit in limits
+    ):
+        return "nothing to fix within your limits"
+    if after_s and math.isfinite(limit_s := _MARGIN * after_s):
+        return f"to fail on a longer outage, add --threshold 'recovery < {math.ceil(limit_s)}s'"
+    return f"to limit such requests, add --threshold '{'fail' if total.failed else 'unknown'}_ratio < 1%'"
+
+
+def _unasked(contents: Contents, decision: Decision) -> Iterator[str]:
+    if contents.info.targets and not injected(contents):
+        yield "to test the recovery, inject a fault, or let `swarmproof explore` choose some"
+    elif injected(contents) and decision.answers[DATA].value is Value.NOT_ASKED:
+        yield "if the system stores data, add a Ledger to check that none is lost"
