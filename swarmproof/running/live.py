@@ -4,6 +4,7 @@ The panel changes in place; what happens (faults, new leaders, deaths) is printe
 """
 
 import time
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -24,6 +25,10 @@ from swarmproof.targets.cluster import ClusterTarget
 
 # In a pipe: often enough to see that it lives, rare enough to be read in a CI log.
 PLAIN_EVERY_S = 5.0
+# The same while the load goes on waiting for one thing.
+_WAITING_EVERY_S = 20.0
+# A low rate is averaged over so many lines of progress, which come once a second.
+_SLOW_LINES = 10
 # On a terminal: an election is over in less than half a second, and should be seen.
 PANEL_EVERY_S = 0.2
 # Lines of the panel that are not operations, and the least of them that are shown on a low terminal.
@@ -56,7 +61,9 @@ class LiveProgress:
         self._live: Live | None = None
         self._next_plain = self._next_panel = 0.0
         self._last: dict[str, Any] = {}
-        self._seen = 0.0
+        self._seen = self._next_reminder = 0.0
+        self._awaited: Sequence[str] = ()
+        self._totals: deque[tuple[float, int]] = deque([(0.0, 0)], maxlen=_SLOW_LINES)
         self.phase = CurrentPhase()
 
     def __enter__(self) -> "LiveProgress":
@@ -74,9 +81,12 @@ class LiveProgress:
     def show(self, line: dict[str, Any]) -> None:
         """A new line of progress.jsonl."""
         self._last, self._seen = line, time.monotonic()
+        self._totals.append((float(line.get("elapsed_s", 0.0)), line.get("count", 0)))
         self.refresh()
-        if self._live is None and time.monotonic() >= self._next_plain:
-            self._next_plain = time.monotonic() + PLAIN_EVERY_S
+        is_same_wait = self._awaited and self._awaited == self.phase.awaited
+        if self._live is None and self._seen >= (self._next_reminder if is_same_wait else self._next_plain):
+            self._next_plain, self._next_reminder = self._seen + PLAIN_EVERY_S, self._seen + _WAITING_EVERY_S
+            self._awaited = self.phase.awaited
             self._printer.say(self._text())
 
     def refresh(self) -> None:
@@ -106,12 +116,24 @@ class LiveProgress:
         is_plain = self.phase.name == BASELINE and not self._upcoming
         return [printable(redact(self.phase.describe()))] if self.phase.name and not is_plain else []
 
+    def _rate(self) -> str:
+        """Return "" if it is too early to say."""
+        per_s = float(self._last.get("rate", 0.0))
+        (begin_s, before), (end_s, total) = self._totals[0], self._totals[-1]
+        if not per_s and end_s < PLAIN_EVERY_S:
+            return ""
+        average = max(total - before, 0) / (end_s - begin_s) if end_s > begin_s else per_s
+        # The last seconds may have no request by chance, and a stream is added to its first second only when it ends.
+        if max(per_s, average) < 1 or self._last.get("has_streams"):
+            per_s = average
+        return f"{per_s:.1g}" if per_s < 1 else count(round(per_s))
+
     def _counts(self) -> list[str]:
         line = self._last
         counts_tasks = line.get("rate_counts") == "tasks"
         parts = [
             some(line.get("users", 0), "user"),
-            f"{count(round(float(line.get('rate', 0.0))))}{' requests' if counts_tasks else ''}/s",
+            *([f"{per_s}{' requests' if counts_tasks else ''}/s"] if (per_s := self._rate()) else []),
             f"{line.get('failed', 0)} failed",
             f"{line.get('unknown', 0)} unknown",
         ]

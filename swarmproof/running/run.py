@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING
 
+from swarmproof.core.details import wants_details
 from swarmproof.core.redaction.logs import set_logs_private
 from swarmproof.faults.kinds.deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
@@ -111,7 +112,9 @@ def _start(
         supervisor.start(needs_control=request.web, launch=launch)
         prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor.commands)
         printer.say("")
-        if supervisor.targets and not request.quiet:
+        # Each target has just announced its address, so the table adds something only for those with several nodes.
+        has_nodes = any(len(target.members) > 1 for target in supervisor.targets)
+        if supervisor.targets and not request.quiet and (has_nodes or wants_details()):
             printer.table(targets_table(supervisor.rows()))
         if pod_workers:
             pods = pod_workers.job(supervisor.targets)

@@ -320,7 +320,7 @@ class Session:
         if self._phases:
             self._phases.look(has_progress=bool(lines))
             live.phase = self._supervisor.phase
-        for line in lines:
+        for line in lines[-1:]:
             live.show(line)
         self._read_phase.poll()
         live.refresh()

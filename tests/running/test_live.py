@@ -141,3 +141,14 @@ def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> 
     erased = re.match(r"\s*(\x1b\[1A\x1b\[2K)+", result)
     assert erased, "the panel is wiped away"
     assert "\x1b[1A" not in result[erased.end() :], "and nothing else is drawn over"
+
+
+@pytest.mark.parametrize(
+    ("per_s", "has_streams", "shown"), [(1 / 3, False, "0.3/s"), (4, True, "4/s"), (4, False, "0/s"), (0, True, "0/s")]
+)
+def test_only_a_load_that_stands_still_has_no_rate(per_s: float, has_streams: bool, shown: str) -> None:
+    printer, out = printer_on(40)
+    live = LiveProgress(printer, [], 30.0)
+    for second in range(20):
+        live.show(line(second, rate=0.0, count=int(second * per_s), has_streams=has_streams))
+    assert shown in panel_text(live, printer, out)[1].split()

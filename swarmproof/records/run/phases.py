@@ -70,7 +70,8 @@ class CurrentPhase(JsonRecord):
         text += f" ({self.reason})" if self.reason else ""
         if not self.awaited:
             return text
-        cap = "" if self.cap_s is None else f" (until {self.cap_s:.0f} s at most)"
+        # The limit for a fault is a last resort, and says nothing about how long it will take.
+        cap = "" if self.cap_s is None or self.name == FAULTS else f" (until {self.cap_s:.0f} s at most)"
         return f"{text}: waiting for {', '.join(self.awaited)}{cap}"
 
 

@@ -275,7 +275,7 @@ class Auditor:
         LedgerLog(self.log, self.name).proof(self.declared.routes.item)
         fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
         what = [f"{one}{fields}" if one == "update" else one for one in proof.operations]
-        self.phase.say(f"resource {self.name}: proved {'; '.join(what)} ({proof.requests} requests)")
+        self.phase.say_routine(f"resource {self.name}: proved {'; '.join(what)} ({proof.requests} requests)")
         for name, why in (proof.dropped | proof.unproved).items():
             self.phase.say(f"resource {self.name}: dropped {name}: {why} ({self.declared.source})")
             self._show(proof.exchanges.get(name))

@@ -92,7 +92,7 @@ def _race(auditor: Auditor, race: str, budget: Budget) -> RaceResult:
     if search := os.environ.get(notes.SEARCH_VARIABLE):
         return RaceResult(race, why_not=f"`{search}` tries no races; `swarmproof run` does")
     if race == notes.FIELD_RACE:
-        auditor.phase.say(f"resource {auditor.name}: trying races")
+        auditor.phase.say_routine(f"resource {auditor.name}: trying races")
     try:
         login = auditor.own_login()
         with auditor.objects(login, auditor.scope()) as objects, (second := login.api()).session:

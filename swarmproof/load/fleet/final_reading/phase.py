@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.fleet.startup.launch import is_planned
@@ -96,6 +97,11 @@ class FinalReadPhase:
         logger.info("%s", redact(line))
         self._status.lines.append(redact(line))
         self._publish()
+
+    def say_routine(self, line: str) -> None:
+        """Print that a step went as expected, but only with `--details`."""
+        if wants_details():
+            self.say(line)
 
     def hold_faults(self, reason: str, at_most_s: float = 0.0) -> None:
         """Make scheduled faults wait. An empty reason releases them."""

@@ -162,7 +162,7 @@ class Proof:
                 shown = snapshot.field_values.get(written.key, snapshot.field_values.get(written.ref))
                 reader.proved_fields.update(name for name, _ in _digests(written.values) & _digests(shown))
             LedgerLog(self._log, name).proof(write.ref)
-            self._phase.say(f"ledger {name}: the reader found an acknowledged write")
+            self._phase.say_routine(f"ledger {name}: the reader found an acknowledged write")
         return reader.is_proved
 
     def _sample(self, reader: Reader) -> bool:

@@ -444,7 +444,8 @@ class LedgerFinalReader(FinalReader):
             for name, read in list(reads.items()):
                 if read.reader.origin not in unsettled:
                     reads.pop(name).record(LedgerLog(self._log, name), numbers[name])
-                if name not in reads or (is_due and not read.is_settled):
+                    self.phase.say_routine(f"ledger {name}: {read.progress()}")
+                elif is_due and not read.is_settled:
                     self.phase.say(f"ledger {name}: {read.progress()}")
             if reads:
                 gevent.sleep(max(POLL_S - repeats_s, (time.monotonic() - began) / 50))
