@@ -34,6 +34,8 @@ class Scene(NamedTuple):
     document: str
     steps: tuple[Step, ...]
     needs: tuple[str, ...] = ()
+    #: Other documents whose files the reader already has.
+    builds_on: tuple[str, ...] = ()
 
 
 ENVELOPE = Step("", "python -m swarmproof.servers.envelope --port 9000", stays="envelope listening on")
@@ -70,6 +72,26 @@ SCENES = {
             Step("", r"sed -i 's/log.write.*/&\n    log.flush()/' app.py"),
             Step("swarmproof run orders.toml", says=("verdict VALID",)),
         ),
+    ),
+    "services": Scene(
+        "docs/guides/services.md",
+        (Step("swarmproof run plan.toml", says=("502 Server Error", "verdict VALID")),),
+        needs=("nginx",),
+    ),
+    "deploys": Scene(
+        "docs/guides/deploys.md",
+        (
+            Step("", "sed -i 's/{port};}/{port} max_fails=0;}/' nginx.conf"),
+            Step("", "sed -i '/fault]]/,$d' plan.toml && cat deploy.toml >> plan.toml"),
+            Step("swarmproof run plan.toml", says=("the new version of app failed",), code=1),
+        ),
+        needs=("nginx",),
+        builds_on=("docs/guides/services.md",),
+    ),
+    "a cluster of one's own": Scene(
+        "docs/guides/own-cluster.md",
+        (Step("swarmproof run plan.toml", says=("1 of 1 faults took effect", "verdict VALID")),),
+        needs=("etcd",),
     ),
     "http": Scene(
         "docs/guides/http.md",

@@ -45,8 +45,9 @@ class Folder:
             if entry.name not in NOT_IN_THE_FOLDER:
                 (path / entry.name).symlink_to(entry)
         (path / ".venv").symlink_to(sys.prefix)
-        for name, text in files_of(scene.document).items():
-            (path / name).write_text(self._with_ports(text), encoding="utf-8")
+        for document in (*scene.builds_on, scene.document):
+            for name, text in files_of(document).items():
+                (path / name).write_text(self._with_ports(text), encoding="utf-8")
 
     def run(self, step: Step) -> str:
         """What the step printed."""
