@@ -2,6 +2,9 @@
 
 Exit code 1 if a count is wrong or the budget is exceeded. `--against COMMIT` compares the row `values` with that of
 another commit; each version judges records that it has written itself.
+
+The generated run has four workers, and some writes are indeterminate, lost or duplicated. The row `values` also has
+overlapping edits, deletions and reads of entries with three fields.
 """
 
 import argparse

@@ -1,4 +1,9 @@
-"""Thousands of TLS users with think time in one process: memory, ramp-up time, and the delay that the tool adds."""
+"""Thousands of TLS users with think time in one process: memory, ramp-up time, and the delay that the tool adds.
+
+Memory per user is the peak resident size beyond that of a run with one user. The ramp-up lasts until nginx has answered
+every user once. The delay that nginx sees is the time between a user's requests, less the think time, so it includes
+late timers that a tool may leave out of its own figures.
+"""
 
 import json
 import math

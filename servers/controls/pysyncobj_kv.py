@@ -9,6 +9,8 @@ and dump files, but never syncs them, and between the moment a new dump is in pl
 restart throws the whole journal away (SyncObj.__loadDumpFile).
 
 Loopback only: PySyncObj unpickles whatever its peer port receives.
+
+State must be set after `SyncObj.__init__`, or dumps silently omit it.
 """
 
 import argparse

@@ -2,6 +2,8 @@
 
 The script may still fetch such an exception, as with `greenlet.get()`. It then counts only if it leaves a task. So each
 one is kept until it is raised again, which gives it a new traceback, or until nobody can fetch it any more.
+
+Reading `greenlet.exception` and using `link_exception` cannot be observed, so they do not count as fetching it.
 """
 
 import functools

@@ -1,4 +1,8 @@
-"""Compares a ledger's records with its final read, and keeps the findings. Nothing changes them afterwards."""
+"""Compares a ledger's records with its final read, and keeps the findings. Nothing changes them afterwards.
+
+Each source of doubt then names the findings that it could explain. A violation that no doubt names is INVALID.
+Otherwise any doubt makes the check UNKNOWN.
+"""
 
 from collections import Counter
 from collections.abc import Mapping
