@@ -13,7 +13,7 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
-.PHONY: setup demo shop quick test test-further test-extended test-root test-truth release-check zoo lint format soak soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
+.PHONY: setup demo shop quick test test-further test-extended test-root test-truth release-check zoo lint format soak soak-variants soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
 
 help:
 	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
@@ -24,10 +24,11 @@ help:
 	@echo "make test-extended   run the tests marked extended: long end-to-end variants"
 	@echo "make test-root   as root, run the tests marked root"
 	@echo "make test-truth   run the tests marked truth: verdicts and counts of simulated runs against the simulation's log"
-	@echo "make release-check   as root, run every CI job on HEAD and print one table (hours; it resumes; ONLY='run soak' selects jobs)"
+	@echo "make release-check   as root, run every CI job on HEAD without the exhaustive variants (over two hours; it resumes; ONLY='run soak' selects jobs)"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
 	@echo "make lint   ruff, mypy --strict, import layers, private names"
 	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"
+	@echo "make soak-variants   run the tests marked exhaustive, which the release check leaves to the nightly jobs"
 	@echo "make soak-truth   compare verdicts and counts with the log of a misbehaving server: every case, offline and end to end"
 	@echo "make soak-judge   compare the judge with exhaustive ones on HISTORIES=100000 random histories of each model"
 	@echo "make soak-disk   play EXAMPLES=20000 random examples on disks that lose their power, and compare them with a model"
@@ -78,8 +79,10 @@ test: setup
 test-further: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job further --durations=20
 
+# Many of these wait, so there are more workers, which take turns.
+test-extended: JOBS = 6
 test-extended: setup
-	@$(BIN)/python -m pytest -q -n $(JOBS) --job extended --durations=20
+	@$(BIN)/python -m pytest -q -n $(JOBS) --paced --job extended --durations=20
 
 # Collecting all files would take longer than these tests.
 test-root: setup
@@ -106,6 +109,9 @@ lint: setup
 soak: setup
 	@$(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2
 	@$(BIN)/python -m pytest --job soak
+
+soak-variants: setup
+	@$(BIN)/python -m pytest -q -n $(JOBS) --paced -m exhaustive
 
 soak-truth: setup
 	@$(BIN)/python -m pytest tests/ground_truth

@@ -1,8 +1,8 @@
 """Run every job in .ci/ on a clone of HEAD, and print one table.
 
 Results are kept in build/release-check/ for each state of the source, so the same command continues where it ended and
-repeats only what failed; tests/support/resume.py does that within a job. Only the standard library is imported: each
-job makes its own environment.
+repeats only what failed; tests/support/resume.py does that within a job. Only the standard library is imported: the
+jobs make their environments.
 """
 
 import argparse
@@ -10,33 +10,36 @@ import fcntl
 import hashlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
+import tempfile
+import threading
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final, TypedDict
 
-JOBS: Final = (
-    "workflow",
-    "run",
-    "extended",
-    "stores",
-    "containers",
-    "kubernetes",
-    "field",
-    "soak",
-    "newest-stores",
-    "newest-python",
+#: Jobs that run one after another in one clone, and so share its environment.
+Lane = Sequence[str]
+#: The lanes of a stage run side by side. Each job of the first stage needs the machine to itself. Those of the second
+#: wait for much of their time (tests/support/pacing.py).
+STAGES: Final[Sequence[Sequence[Lane]]] = (
+    [("workflow", "run", "newest-python", "field", "kubernetes")],
+    [("extended",), ("containers",), ("stores", "newest-stores", "soak")],
 )
+JOBS: Final = tuple(name for stage in STAGES for lane in stage for name in lane)
 #: These test the manual. The results of the others stay valid when only the manual changes.
 READ_THE_MANUAL: Final = ("run", "extended")
 #: How long an interrupted job may take to remove its servers and containers.
 STOP_TIMEOUT_S: Final = 60
+POLL_S: Final = 0.05
+FOLDER: Final = "build/release-check"
 #: The variable that names the file in which a job notes the tests that have passed.
 PASSED_TESTS: Final = "PASSED_TESTS"
+#: The variable that makes a job leave out its exhaustive variants, which run nightly.
+SKIP_EXHAUSTIVE: Final = "SKIP_EXHAUSTIVE"
 
 
 class Attempt(TypedDict):
@@ -65,7 +68,7 @@ class Job:
         if name not in READ_THE_MANUAL:
             files = [line for line in files if not is_manual(line.partition("\t")[2])]
         digest = hashlib.sha256("\n".join(files).encode()).hexdigest()[:12]
-        self._folder = root / "build/release-check" / f"{name}-{digest}"
+        self._folder = root / FOLDER / f"{name}-{digest}"
 
     def attempts(self) -> list[Attempt]:
         stored = self._folder / "attempts.json"
@@ -77,45 +80,59 @@ class Job:
     def log(self, number: int) -> Path:
         return self._folder / f"{number}.log"
 
-    def run_unless_passed(self) -> None:
+    def run_unless_passed(self, clone: Path, interrupted: threading.Event) -> None:
         self._folder.mkdir(parents=True, exist_ok=True)
         with (self._folder / "lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # another release check may be running this job
-            if self.has_passed():
+            if self.has_passed() or interrupted.is_set():
                 return
             attempts = self.attempts()
             log = self.log(len(attempts) + 1)
             print(f"running .ci/{self.name}, output in {log.relative_to(self._root)}", flush=True)
-            try:
-                attempts.append(self._attempt(log))
-            finally:
-                shutil.rmtree(self._folder / "source", ignore_errors=True)
-            (self._folder / "attempts.new").write_text(json.dumps(attempts))
-            (self._folder / "attempts.new").replace(self._folder / "attempts.json")
+            if attempt := self._attempt(clone, log, interrupted):
+                (self._folder / "attempts.new").write_text(json.dumps([*attempts, attempt]))
+                (self._folder / "attempts.new").replace(self._folder / "attempts.json")
 
-    def _attempt(self, log: Path) -> Attempt:
-        clone, shared = self._folder / "source", self._folder / "shared"
-        shutil.rmtree(clone, ignore_errors=True)
-        _git(self._root, "clone", "--quiet", "--no-checkout", self._root, clone)
-        _git(clone, "checkout", "--quiet", "--detach", self._commit)
-        if (self._root.parent / "shared").is_dir() and not shared.is_symlink():
-            shared.symlink_to(self._root.parent / "shared")  # the compatibility cases and public histories
-        env = os.environ | {PASSED_TESTS: str(self._folder.with_name(f"{self.name}.passed"))}
+    def _attempt(self, clone: Path, log: Path, interrupted: threading.Event) -> Attempt | None:
+        env = os.environ | {PASSED_TESTS: str(self._folder.with_name(f"{self.name}.passed")), SKIP_EXHAUSTIVE: "1"}
         began = time.monotonic()
         with log.open("w") as output:
             command = [clone / ".ci" / self.name]
             process = subprocess.Popen(
                 command, cwd=clone, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output
             )
-            try:
-                process.wait()
-            except KeyboardInterrupt:  # the terminal has sent it to the job as well
-                process.wait(STOP_TIMEOUT_S)
-                raise
-        return Attempt(commit=self._commit[:8], exit_code=process.returncode, seconds=time.monotonic() - began)
+        while not interrupted.wait(POLL_S):
+            if (exit_code := process.poll()) is not None:
+                return Attempt(commit=self._commit[:8], exit_code=exit_code, seconds=time.monotonic() - began)
+        process.wait(STOP_TIMEOUT_S)  # the terminal has sent the signal to the job as well
+        return None
 
 
-def _print_table(root: Path, jobs: Sequence[Job]) -> None:
+def _run_lane(root: Path, commit: str, jobs: Sequence[Job], interrupted: threading.Event) -> None:
+    (root / FOLDER).mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix="clone-", dir=root / FOLDER, ignore_cleanup_errors=True) as folder:
+        Path(folder).chmod(0o755)  # some tests run programs as another user
+        clone = Path(folder, "source")
+        _git(root, "clone", "--quiet", "--no-checkout", root, clone)
+        _git(clone, "checkout", "--quiet", "--detach", commit)
+        if (shared := root.parent / "shared").is_dir():
+            Path(folder, "shared").symlink_to(shared)  # the compatibility cases and public histories
+        for job in jobs:
+            job.run_unless_passed(clone, interrupted)
+
+
+def _run_stage(root: Path, commit: str, lanes: Sequence[Sequence[Job]]) -> None:
+    interrupted = threading.Event()
+    with ThreadPoolExecutor(len(lanes)) as pool:
+        try:
+            for lane in [pool.submit(_run_lane, root, commit, jobs, interrupted) for jobs in lanes if jobs]:
+                lane.result()
+        except KeyboardInterrupt:
+            interrupted.set()
+            raise
+
+
+def _print_table(root: Path, jobs: Sequence[Job], wall_s: float) -> None:
     """A job that passed only after failing has a flaky test, so the attempts are shown."""
     print(f"\n{'job':15}{'result':9}{'minutes':>7}{'attempts':>10}  commit    log")
     for job in jobs:
@@ -125,21 +142,24 @@ def _print_table(root: Path, jobs: Sequence[Job]) -> None:
         last, log = attempts[-1], job.log(len(attempts)).relative_to(root)
         result = "passed" if job.has_passed() else "FAILED"
         print(f"{job.name:15}{result:9}{last['seconds'] / 60:7.1f}{len(attempts):10}  {last['commit']}  {log}")
+    print(f"{'wall time of this call':24}{wall_s / 60:7.1f}")
 
 
-def check(root: Path, selected: Sequence[str], names: Sequence[str] = JOBS) -> int:
+def check(root: Path, selected: Sequence[str], stages: Sequence[Sequence[Lane]] = STAGES) -> int:
     """Run the selected jobs. Returns 0 only if all jobs have passed on this source."""
     if _git(root, "status", "--porcelain"):
         print("commit or remove your changes first: the jobs test HEAD", file=sys.stderr)
         return 2
     commit = _git(root, "rev-parse", "HEAD")
-    jobs = {name: Job(root, commit, name) for name in names}
+    jobs = {name: Job(root, commit, name) for stage in stages for lane in stage for name in lane}
+    due = {name for name in selected if not jobs[name].has_passed()}
+    began = time.monotonic()
     try:
-        for name in selected:
-            jobs[name].run_unless_passed()
+        for stage in stages:
+            _run_stage(root, commit, [[jobs[name] for name in lane if name in due] for lane in stage])
     except KeyboardInterrupt:
-        print("interrupted; the same command continues with this job", file=sys.stderr)
-    _print_table(root, list(jobs.values()))
+        print("interrupted; the same command continues from here", file=sys.stderr)
+    _print_table(root, list(jobs.values()), time.monotonic() - began)
     return int(not all(job.has_passed() for job in jobs.values()))
 
 

@@ -29,7 +29,7 @@ from hypothesis import HealthCheck, settings
 from swarmproof.core.details import DETAILS_VARIABLE, ask_for_details
 from swarmproof.core.redaction.known import forget
 from swarmproof.records.tracking.call_log import LISTENERS
-from tests.support import components, jobs, performance, resume
+from tests.support import components, jobs, pacing, performance, resume
 
 pytest.register_assert_rewrite("tests.ground_truth.expected")  # so that failed comparisons show their values
 
@@ -116,6 +116,7 @@ def pytest_runtest_call() -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--job", choices=jobs.JOBS, help="run only the tests of this CI job")
+    parser.addoption("--paced", action="store_true", help="start each test only when a core is free")
     parser.addoption("--variant", help="name a repetition of tests with other versions, so that it can be resumed")
 
 
@@ -129,6 +130,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in [name for name in os.environ if name.startswith("PYTHON")]:
         del os.environ[name]
     ask_for_details()  # many tests read the lines of single checks; see `without_details`
+    pacing.begin(config)
     performance.begin(config)
     resume.begin(config)
 

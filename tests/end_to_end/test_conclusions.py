@@ -150,6 +150,13 @@ def cells():
         yield pytest.param(way, kind, outcome, id=f"{way.__name__}-{kind}-{outcome}", marks=marks)
 
 
+@pytest.mark.exhaustive_except(
+    "under_locust-store-*valid",
+    "with_workers-ledger-valid",
+    "in_web_ui-ledger-invalid",
+    "under_swarmproof_run-protocol-invalid",
+    "through_run_plan-threshold-valid",
+)
 @pytest.mark.parametrize(("way", "kind", "outcome"), list(cells()))
 def test_every_output_shows_what_the_server_did(tmp_path, way, kind, outcome):
     expected = {"valid": 0, "invalid": 4 if kind == "threshold" else 1, "unknown": 2}[outcome]

@@ -61,6 +61,7 @@ def misses() -> Counter[str]:
     return Counter()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.soak
 @pytest.mark.parametrize(("plan", "verdict", "may_miss"), [("w1", "invalid", 1), ("majority", "valid", 0)])
 @pytest.mark.parametrize("number", range(1, RUNS + 1))

@@ -86,6 +86,7 @@ def test_a_signal_that_stays_with_the_script_has_no_effect(
     assert record.took_effect == took_effect, record.error
 
 
+@pytest.mark.exhaustive_except("data-*", "elsewhere-io-error")
 @pytest.mark.further
 @pytest.mark.parametrize(
     "kind",

@@ -42,6 +42,7 @@ def cell(workload: str, behaviour: str, claim: str | None) -> Any:
 MATRIX = [cell(*one) for one in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS])]
 
 
+@pytest.mark.exhaustive_except("0-*-stale-*", "1-*-None")
 @pytest.mark.sample(28)
 @pytest.mark.parametrize(("workload", "behaviour", "claim"), MATRIX)
 @pytest.mark.parametrize("seed", SEEDS)

@@ -24,6 +24,7 @@ pytestmark = [
     pytest.mark.parametrize("behaviour", BEHAVIOURS),
     pytest.mark.parametrize("workload", WORKLOADS),
     pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in (1, 2))]),
+    pytest.mark.exhaustive_except("healthy-*-1", "loses-*-1"),
 ]
 
 

@@ -77,6 +77,7 @@ def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[s
         assert all(result.requests(name) > 0 for name in names)
 
 
+@pytest.mark.exhaustive_except("envelope", "websocket_rpc")
 @pytest.mark.extended
 @pytest.mark.parametrize("scenario", SCHEMES)
 def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Path, scenario: str) -> None:

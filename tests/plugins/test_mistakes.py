@@ -87,6 +87,7 @@ def test_an_entry_point_that_cannot_be_used_is_named_and_left_out(tmp_path, monk
     assert detail in str(raised.value)
 
 
+@pytest.mark.exhaustive_except("*-edit[148]-*", "*-edit10-*")
 @pytest.mark.further
 @pytest.mark.extended_except("command-raises")
 @pytest.mark.parametrize(
@@ -137,6 +138,7 @@ def test_exceptions_of_a_fault_and_a_checker_make_the_run_unknown(tmp_path):
         assert place in checks[check]["reason"].partition(naming(name))[2]
 
 
+@pytest.mark.exhaustive_except("edit[036]")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "edit",

@@ -2,17 +2,19 @@
 
 import os
 import re
+import signal
 import subprocess
 import sys
 import tomllib
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from scripts import release_check
-from tests.support import jobs, resume
+from tests.support import jobs, pacing, resume
 from tests.support.components import require, yaml_data
-from tests.support.processes import ROOT
+from tests.support.processes import ROOT, Process, wait_until
 
 NAMES = ("run", "soak")
 
@@ -38,7 +40,7 @@ def root(tmp_path: Path) -> Path:
 
 def check(root: Path, *selected: str) -> tuple[int, list[str]]:
     (calls := root.parent / "calls").write_text("")
-    return release_check.check(root, selected or NAMES, NAMES), calls.read_text().split()
+    return release_check.check(root, selected or NAMES, [[NAMES]]), calls.read_text().split()
 
 
 def test_only_the_jobs_that_failed_run_again(root: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -46,12 +48,73 @@ def test_only_the_jobs_that_failed_run_again(root: Path, capsys: pytest.CaptureF
     assert check(root) == (1, ["run", "soak"])
     (root.parent / "run").unlink()
     assert check(root) == (0, ["run"])
-    assert [line.split()[:4:3] for line in capsys.readouterr().out.splitlines()[-2:]] == [["run", "2"], ["soak", "1"]]
+    assert [line.split()[:4:3] for line in capsys.readouterr().out.splitlines()[-3:-1]] == [["run", "2"], ["soak", "1"]]
     assert check(root) == (0, [])
 
 
 def test_a_job_that_did_not_run_fails_the_check(root: Path) -> None:
     assert check(root, "soak") == (1, ["soak"])
+
+
+def test_lanes_run_side_by_side_and_each_has_one_clone(root: Path) -> None:
+    scripts = {
+        "sends": f"touch built; echo | timeout 20 tee {root.parent}/pipe",
+        "receives": f"timeout 20 cat {root.parent}/pipe; test ! -e built",
+        "follows": f"test -e built; touch {root.parent}/ended",
+        "later": f'test -e {root.parent}/ended; test "${release_check.SKIP_EXHAUSTIVE}"',
+    }
+    os.mkfifo(root.parent / "pipe")
+    for name, script in scripts.items():
+        commit(root, f".ci/{name}", f"#!/bin/sh -e\n{script}\n")
+    assert release_check.check(root, list(scripts), [[["sends", "follows"], ["receives"]], [["later"]]]) == 0
+    assert not list(root.glob("build/*/*/source"))
+
+
+@pytest.mark.extended
+def test_an_interrupted_job_is_no_attempt_and_no_other_starts(root: Path) -> None:
+    commit(root, ".ci/run", f"#!/bin/sh\ntouch {root.parent}/began\nwhile sleep 0.1; do :; done\n")
+    commit(root, "scripts/release_check.py", Path(release_check.__file__).read_text())
+    with closing(Process([sys.executable, str(root / "scripts/release_check.py"), *NAMES])) as process:
+        wait_until((root.parent / "began").exists, "the first job")
+        os.killpg(process.pid, signal.SIGINT)
+        assert (process.wait(), "Traceback" in process.log()) == (1, False)
+    assert not (root.parent / "calls").exists()
+    assert not [*root.glob("build/*/*/attempts.json"), *root.glob("build/*/*/source")]
+
+
+def test_a_worker_waits_for_a_free_core_once_in_a_turn_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+    looks = iter([False, False, True, False, False])
+    worker = pacing.Pacing(Path(__file__), looks.__next__)
+    worker.await_turn()
+    worker.await_turn()
+    monkeypatch.setattr(pacing, "LONGEST_WAIT_S", 0)
+    pacing.Pacing(Path(__file__), looks.__next__).await_turn()
+    assert list(looks) == [False]
+
+
+MATRIX = """
+import pytest
+
+@pytest.mark.exhaustive_except({!r})
+@pytest.mark.extended_except("plain")
+@pytest.mark.parametrize("case", ["plain", "kept", "other"])
+def test_it(case): pass
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("pattern", "skip", "code", "cases"),
+    [("k*", "1", 0, ["plain", "kept"]), ("k*", "", 0, ["plain", "kept", "other"]), ("renamed", "", 2, [])],
+)
+def test_only_the_release_check_leaves_out_exhaustive_cases(
+    tmp_path: Path, pattern: str, skip: str, code: int, cases: list[str]
+) -> None:
+    (module := tmp_path / "test_matrix.py").write_text(MATRIX.format(pattern))
+    command = [sys.executable, "-m", "pytest", "-c", "pyproject.toml", "-p", "tests.conftest", "--co", "-q", module]
+    env = os.environ | {release_check.SKIP_EXHAUSTIVE: skip}
+    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
+    assert (done.returncode, re.findall(r"test_it\[(\w+)", done.stdout)) == (code, cases)
 
 
 @pytest.mark.further

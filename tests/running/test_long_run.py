@@ -137,6 +137,7 @@ def post(port: int, route: str) -> bool:
     return False
 
 
+@pytest.mark.exhaustive_except("run", "locust-sigterm")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "number", "lost"),
@@ -202,6 +203,7 @@ def test_a_stuck_locust_is_killed_with_a_message(start, tmp_path) -> None:
     assert exported(run) > 0
 
 
+@pytest.mark.exhaustive_except("command[03]-*")
 @EXTENDED
 @pytest.mark.parametrize(
     ("command", "first", "second", "exit_code"),

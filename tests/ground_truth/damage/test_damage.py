@@ -89,6 +89,7 @@ def test_every_workload_and_kind_of_target_has_a_healthy_run() -> None:
     assert {kind for _, kind in PAIRS} == set(TARGET_KINDS)
 
 
+@pytest.mark.exhaustive_except("*-1")
 @pytest.mark.further
 @pytest.mark.parametrize(("workload", "kind", "seed"), SIMULATED)
 def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> None:
@@ -102,6 +103,7 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
     assert untried - {damages.alter_value} == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
 
 
+@pytest.mark.exhaustive_except("ledger-run", "values-workers", "resource-master", "list-append-run")
 @pytest.mark.further
 @pytest.mark.parametrize("real", REAL, ids=str)
 def test_real_run(tmp_path: Path, real: Real) -> None:

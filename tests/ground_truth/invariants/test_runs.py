@@ -115,6 +115,7 @@ WRITES = [
 ]
 
 
+@pytest.mark.exhaustive_except("private-*-0", "status/409-*-None", "form-*-4", "buy-*-None")
 @pytest.mark.parametrize(
     ("target", "workers", "is_stored", "seed"),
     [

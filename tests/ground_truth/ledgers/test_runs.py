@@ -36,6 +36,7 @@ EXTENDED = [
 ]
 
 
+@pytest.mark.exhaustive_except("plan-*", "ends-*", "workers-healthy", "processes-one-loss", "web-all")
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("way", "selection"), [*SAMPLE, *(pytest.param(*run, marks=pytest.mark.extended) for run in EXTENDED)]

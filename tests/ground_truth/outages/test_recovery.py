@@ -88,6 +88,7 @@ def test_recovery_is_unknown_if_the_script_hides_failures(tmp_path: Path) -> Non
     assert (found.verdict, found.observed) == ("unknown", {("silence", "GET /")}), found.result.output
 
 
+@pytest.mark.exhaustive_except("phases-Requests-8", "waits_between_phases-Fast-8", "streams-Ours-4")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("script", "client", "seconds"),

@@ -67,6 +67,7 @@ def limits(figure: str, limit: str) -> dict[str, str]:
     return {f"{figure}{{{kind} {NAME}}}": f"< {limit}" for kind in ("first event", "event gap", "stream")}
 
 
+@pytest.mark.exhaustive_except("Requests-slowly-0", "Fast-events-2")
 @pytest.mark.parametrize(
     ("client", "script", "workers"),
     [
@@ -92,6 +93,9 @@ def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, s
         assert found.limits[f"p50{{{kind} {NAME}}}"]["measured"] == pytest.approx(statistics.median(values), abs=0.08)
 
 
+@pytest.mark.exhaustive_except(
+    "events-*gap=0.05-Ours", "content-*ping-Requests", "events_without_block-*-Fast", "leaves-*-Ours"
+)
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize(
     ("script", "query"),
@@ -115,6 +119,7 @@ def test_healthy_streams_pass(tmp_path: Path, client: str, script: str, query: s
     assert max(USERS, len(found.logged("head")) - USERS) <= found.counts[0] <= len(found.logged("head"))
 
 
+@pytest.mark.exhaustive_except("Ours-events-2", "Fast-content-0")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("client", "script", "workers"),
@@ -135,6 +140,7 @@ def test_a_pause_inside_streams_is_an_outage(tmp_path: Path, client: str, script
     assert found.limits["recovery"]["measured"] == pytest.approx(3, abs=0.7)
 
 
+@pytest.mark.exhaustive_except("*stall-Requests", "*trickle-Ours")
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize(
     "query", ["events=3&gap=0.05&then=stall", "events=10&gap=0.05&then=stall&every=6", "events=0&then=trickle"]
@@ -145,6 +151,7 @@ def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str
     assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
 
 
+@pytest.mark.exhaustive_except("events-ping-Ours", "*-beat-Fast")
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize(("script", "then"), [("events", "ping"), ("events_without_block", "beat")])
 def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script: str, then: str) -> None:
@@ -163,6 +170,7 @@ def test_heartbeats_hide_no_dead_feed_from_a_script_that_parses_it(tmp_path: Pat
     assert found.store.metrics.get(f"event gap {NAME}") is None
 
 
+@pytest.mark.exhaustive_except("*-2.5-Ours", "events-*-Requests")
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize(
     ("script", "query", "waited_s"),
@@ -183,6 +191,7 @@ def test_a_wait_that_no_event_ends_counts(
     assert found.store.evidence.streams.missing.get(f"{kind} {NAME}") or waited_s
 
 
+@pytest.mark.exhaustive_except("events-Ours", "events_without_block-Requests")
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize("script", ["events", "events_without_block"])
 def test_a_body_that_ends_inside_a_line_fails(tmp_path: Path, client: str, script: str) -> None:
@@ -218,6 +227,7 @@ def test_requests_that_get_no_head_leave_limits_undecided(tmp_path: Path, client
     assert holds == {"first event": None, "event gap": True, "stream": None}
 
 
+@pytest.mark.exhaustive_except("kill-events-Ours", "rolling-restart-content-Fast")
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize("script", ["events", "content"])
 @pytest.mark.parametrize("kind", ["kill", "rolling-restart"])
@@ -256,6 +266,7 @@ def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) ->
     assert found.store.evidence.observed["unfinished body", NAME][1].total() == len(found.logged("head")) == USERS
 
 
+@pytest.mark.exhaustive_except("refuse-Fast", "cut-Requests")
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize("then", ["refuse", "cut"])
 def test_a_failed_stream_is_no_exception_of_the_script(tmp_path: Path, client: str, then: str) -> None:

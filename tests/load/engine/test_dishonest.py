@@ -22,6 +22,7 @@ def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int
     return run_locust("envelope", directory, *command, seconds=30, until=until, requests=requests)
 
 
+@pytest.mark.exhaustive_except("*-8")
 @pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 @pytest.mark.parametrize(

@@ -82,6 +82,7 @@ def test_a_rate_is_kept_and_every_arrival_is_one_request(
     assert_everything_is_accounted_for(result, 1 if "--processes" in options else 3.5)
 
 
+@pytest.mark.exhaustive_except("websocket_rpc", "raft")
 @pytest.mark.extended
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_every_protocol_keeps_the_rate(tmp_path: Path, name: str) -> None:

@@ -73,6 +73,7 @@ def test_tasks_start_evenly_at_the_rate(server: Server, options: tuple[str, ...]
     assert (load["rate_counts"], load["tasks_without_request"]) == ("tasks", 0)
 
 
+@pytest.mark.exhaustive_except("workers", "ours")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
@@ -132,6 +133,7 @@ def test_a_slow_class_keeps_its_share_and_is_late(server: Server) -> None:
     assert load_of(result.run)["unscheduled_classes"] == ["Exempt"]
 
 
+@pytest.mark.exhaustive_except("options[025]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "query"),

@@ -207,6 +207,7 @@ def test_a_gateway_outside_the_plan_may_carry_the_load(tmp_path: Path, outside: 
     assert_reached(tmp_path, verdict, "app")
 
 
+@pytest.mark.exhaustive_except("0---reset", "2---keep-alive")
 @extended
 @pytest.mark.parametrize("how", ["--reset", "--keep-alive"])
 @pytest.mark.parametrize("workers", [0, 2])

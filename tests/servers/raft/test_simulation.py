@@ -35,6 +35,7 @@ def violation_with(seed: int, profile: Profile | None, seams: Seams) -> Violatio
     return None
 
 
+@pytest.mark.exhaustive_except("0")
 @pytest.mark.extended
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
 def test_every_promise_holds_in_seeds_from(first):

@@ -28,6 +28,7 @@ def shop_images() -> dict[str, str]:
     }
 
 
+@pytest.mark.exhaustive_except("rolling-restart*", "proxy-retries*")
 @pytest.mark.parametrize("plan", PLANS)
 def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[str, str], tmp_path: Path) -> None:
     run = run_shop(plan, tmp_path, images=shop_images)

@@ -107,6 +107,7 @@ def test_a_login_and_a_ledger_are_a_complete_test_under_a_kill(tmp_path):
     assert service.calls()["login ok"] > result.requests["jsonrpc login"].count == 2 * USERS
 
 
+@pytest.mark.exhaustive_except("socket.io-*", "graphql-ws-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("library", "options"),
@@ -129,6 +130,7 @@ def test_plain_locust_counts_what_a_healthy_server_counts(library, options, tmp_
     assert 0 < run.requests("push booked") <= calls["seats.book ok"]
 
 
+@pytest.mark.exhaustive_except("rpc-websockets-none-*", "*-loses-*", "*-misses-*", "graphql-ws-repeats-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("library", "bug", "overrides"),

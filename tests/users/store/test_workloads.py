@@ -82,6 +82,7 @@ def test_an_honest_server_is_believed(run: RunDirectory, workload: str) -> None:
     assert (found.verdict, found.counterexample) == (VALID, None)
 
 
+@pytest.mark.exhaustive_except("set-lost-*", "counter-*", "queue-lost-*", "lock-held-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("workload", "bug", "sentence"),

@@ -127,6 +127,7 @@ def start(app, folder, command, *arguments, races=False):
     )
 
 
+@pytest.mark.exhaustive_except("run", "processes")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "number", "during"),

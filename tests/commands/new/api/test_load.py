@@ -73,6 +73,7 @@ def test_the_plan_has_a_ramp_and_a_warm_up_but_no_limit(app, tmp_path) -> None:
     assert ({"spawn_rate", "warm_up"} <= plan["load"].keys(), plan["thresholds"]) == (True, {})
 
 
+@pytest.mark.exhaustive_except("POST-1", "PATCH-10")
 @pytest.mark.extended
 @pytest.mark.parametrize(("method", "every"), [("POST", 1), ("GET", 1), ("PATCH", 1), ("DELETE", 1), ("PATCH", 10)])
 def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path, method, every) -> None:

@@ -28,6 +28,7 @@ def run(directory: Path, monkeypatch: pytest.MonkeyPatch, raises: str, *options:
         )
 
 
+@pytest.mark.exhaustive_except("task-*", "encode-options3", "receive_data-options4", "on_stop-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("place", "options"),

@@ -65,6 +65,7 @@ def add_a_task(**_):
 """
 
 
+@pytest.mark.exhaustive_except("envelope", "mixed", "store_kv")
 @pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(
