@@ -13,6 +13,7 @@ from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
 
 DEFAULT_PORT: Final = 8000
+_FREE_PORT: Final = "{server.port}"
 _GRPC_PORT: Final = 50051
 USUAL_LOCUSTFILE: Final = "locustfile.py"
 #: In a command, the surest first: `--port 8000`, `-p8000`, `:8000`, or a word of its own that is no number of workers.
@@ -33,9 +34,9 @@ _TARGET: Final = """\
 kind = "command"
 name = "server"
 command = {command}
-{port_note}ready = "tcp:{port}"  # wait for this port, or for a URL: "http://127.0.0.1:{port}/health"
+{port_note}ready = "{ready}"  # wait for its port, or for a URL: "http://127.0.0.1:{probed}/health"
 # The command, env, before and files can use {{port}}, and {{data}}: a new folder that is kept across restarts.
-{given_port}port = {port}  # the value of {{port}}; set it if you use that
+{given_port}port = {port}  # the value of {{port}}; a free one by default
 # env = {{ PORT = "{{port}}", DATA_DIR = "{{data}}" }}
 # before = "./migrate {{data}}"  # runs once, before the first start
 # files = ["app.ini"]  # copied with {{port}} and {{data}} filled in; give the command {{files}}/app.ini
@@ -73,10 +74,10 @@ LIMITS: Final = {
 
 
 class _Server(NamedTuple):
-    """`host` is that of the load; None leaves it to the classes. `port` is the command's."""
+    """`host` is that of the load; None leaves it to the classes. `port` is the command's; None is a free one."""
 
     host: str | None
-    port: int
+    port: int | None
     is_guessed: bool
 
 
@@ -109,8 +110,10 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
     server = _find_server(locustfile, command, host)
     target = _TARGET.format(
         command=toml_text(command or "python3 server.py"),
-        port=server.port,
-        given_port="" if "{port}" in (command or "") else "# ",
+        ready=f"tcp:{server.port}" if server.port else "tcp",
+        probed=server.port or "{port}",
+        port=server.port or DEFAULT_PORT,
+        given_port="" if server.port and "{port}" in (command or "") else "# ",
         port_note=f"# Check: {warning}.\n" if (warning := warning_for(locustfile, command, host)) else "",
     )
     return _PLAN.format(
@@ -126,7 +129,8 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
 
 def _find_server(locustfile: Path, command: str | None, given: str | None) -> _Server:
     """Errors: NewFilesError."""
-    attributes = _attributes_in(locustfile)
+    is_told = "{port}" in (command or "")  # the server listens wherever the plan says
+    attributes = _attributes_in(locustfile) or ({} if is_told else _usual_attributes(locustfile))
     text = (given or str(attributes.get("host", ""))).replace("{port}", str(DEFAULT_PORT))
     form = HostForm.parse(text)
     if (given and form is None) or (
@@ -135,7 +139,8 @@ def _find_server(locustfile: Path, command: str | None, given: str | None) -> _S
         raise NewFilesError(f"{text} is not an address such as http://127.0.0.1:8000 or localhost:50051")
     own_port = _port_of(form, attributes.get("port")) if form else None
     scheme, *other_schemes = schemes_in(locustfile) or ["http"]
-    is_told = "{port}" in (command or "")  # the server listens wherever the plan says
+    if is_told and given and "{port}" in given:
+        return _Server(given.replace("{port}", _FREE_PORT), None, False)
     if given or not command:
         port = own_port
         if command and not re.search(rf"(?<!\d){port}(?!\d)", command):
@@ -153,7 +158,9 @@ def _find_server(locustfile: Path, command: str | None, given: str | None) -> _S
         host = text if port and port == own_port else str(form._replace(rest=form.rest.rstrip("/")).at(target))
     else:
         host = None if text else str(target._replace(scheme=scheme))  # only the run can set the `port` of a class
-    return _Server(host, port or DEFAULT_PORT, not (port or is_told))
+    if is_told and not port:
+        return _Server(host and host.replace(f":{DEFAULT_PORT}", f":{_FREE_PORT}", 1), None, False)
+    return _Server(host, port or DEFAULT_PORT, not port)
 
 
 def _port_of(form: HostForm, attribute: object) -> int | None:
@@ -175,7 +182,7 @@ def seen_from(folder: Path, locustfile: Path) -> str:
 
 def host_in(locustfile: Path) -> str | None:
     """The `host = "..."` of the first class that has one; the file is read, not run."""
-    host = _attributes_in(locustfile).get("host")
+    host = (_attributes_in(locustfile) or _usual_attributes(locustfile)).get("host")
     return None if host is None else str(host)
 
 
@@ -210,6 +217,10 @@ def _attributes_in(locustfile: Path) -> dict[str, object]:
                     found[name] = value.value if isinstance(value, ast.Constant) else None
         if isinstance(found.get("host"), str):
             return found
+    return {}
+
+
+def _usual_attributes(locustfile: Path) -> dict[str, object]:
     return {"host": f"grpc://{LOOPBACK}:{_GRPC_PORT}"} if schemes_in(locustfile) == ["grpc"] else {}
 
 

@@ -97,7 +97,7 @@ def test_what_is_no_locustfile_gets_no_plan(name: str, text: str | None, says: s
     assert not (tmp_path / "plan.toml").exists()
 
 
-@pytest.mark.parametrize(("host", "port"), [(None, 8123), ("http://localhost:9", 9), ("http://localhost:{port}", 8000)])
+@pytest.mark.parametrize(("host", "port"), [(None, 8123), ("http://localhost:9", 9)])
 def test_the_command_is_given_the_port_that_is_probed_and_loaded(script: Path, host: str | None, port: int) -> None:
     plan = tomllib.loads(plan_text(script, "./serve {port} --db-port 5432", host, script.parent))
     assert (plan["target"][0]["port"], plan["target"][0]["ready"]) == (port, f"tcp:{port}")
@@ -189,3 +189,19 @@ def test_a_file_with_a_load_shape_gets_no_run_time(script: Path, code: str, has_
     script.with_name("shapes.py").write_text("class Base(LoadTestShape): abstract = True\nclass Peak(Base): pass\n")
     script.write_text(f"{SCRIPT}{code}\n")
     assert ("run_time" not in tomllib.loads(plan_text(script, None, None, script.parent))["load"]) == has_shape
+
+
+@pytest.mark.parametrize(
+    ("text", "given", "host"),
+    [
+        ("import locust", None, "http://127.0.0.1:{server.port}"),
+        ("from swarmproof import GrpcUser", None, "grpc://127.0.0.1:{server.port}"),
+        ("class Shop:\n    host = 'https://example.org/api'", None, "http://127.0.0.1:{server.port}/api"),
+        (SCRIPT, "http://localhost:{port}", "http://localhost:{server.port}"),
+    ],
+)
+def test_the_run_chooses_a_port_that_nobody_names(script: Path, text: str, given: str | None, host: str) -> None:
+    script.write_text(text)
+    write_plan(script, "./serve {port}", given, script.with_name("plan.toml"))
+    plan = load_plan(str(script.with_name("plan.toml")))[1]
+    assert (plan.target[0].port, plan.target[0].ready, plan.load.host) == (None, "tcp", host)
