@@ -9,7 +9,7 @@ from typing import Final
 from swarmproof.judge import gaps
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
-from swarmproof.judge.checks.availability import faults, liveness, services, targets
+from swarmproof.judge.checks.availability import election, faults, liveness, services, targets
 from swarmproof.judge.checks.consistency import (
     beside_keys,
     duplicates,
@@ -63,6 +63,7 @@ _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
     final_state.check,
     targets.check,
     faults.check,
+    election.check,
     liveness.check,
     services.check,
     user_code.check,

@@ -82,6 +82,11 @@ KINDS: Final[dict[str, Kind]] = {
     INJECTED_STATUS: Kind(DATA, "", "inject a status that the client does not take for a refusal"),
     "final state": Kind(DATA, "", _READ_BACK),
     "liveness": Kind(RECOVERY, rules.FIND_OUTAGE, rules.RUN_LONGER),
+    "election": Kind(
+        RECOVERY,
+        "see in the server's log why no other node took over, or raise --within",
+        "let the test run to its end, with users that write through a store or a Ledger",
+    ),
     "services": Kind(RECOVERY, rules.READ_LOG, rules.READ_LOG),
     "thresholds": Kind(
         LIMITS,
@@ -127,6 +132,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.LOST_WORKER: frozenset({rules.GENERATOR_TROUBLE}),
     services.FAILED_RELAY: _OF_OUTAGES | {load.FAILED_ASSERT, load.SCRIPT_EXCEPTION, "faults"},
     "targets": frozenset({"faults"}),
+    "election": _UNPROVEN,
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),
     services.BROKEN_VERSION: _OF_OUTAGES | {services.RESTART, services.UNHEALTHY},

@@ -30,6 +30,7 @@ class RunRequest:
     only_summary: bool = False  # no progress
     on_start: Callable[[RunDirectory], None] | None = None  # called when the plan is accepted, before anything starts
     file: Path | None = None  # the plan or locustfile that `text` is from, or is a variant of
+    election_within_s: float | None = None  # the first fault must lead to a new leader in this time
 
     @cached_property
     def resolved(self) -> ResolvedPlan:

@@ -91,6 +91,8 @@ class Session:
         facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
         origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
         info = RunInfo.from_json(facts) | RunInfo(origin=origin)
+        if request.election_within_s is not None:
+            info |= RunInfo(election_within_s=request.election_within_s)
         self._targets_at_start = info.targets
         write_run_info(run, info)
 
@@ -182,7 +184,7 @@ class Session:
 
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
-        print_preflight(self._run, self._printer)
+        print_preflight(self._run, self._printer, self._supervisor.clusters)
         for warning in self._fleet.option_warnings():
             self._printer.warn(warning)
         found = LocustSettings.from_json(self._fleet.settings())

@@ -10,6 +10,8 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.judge.checks.availability import election
+from swarmproof.judge.verdict import INVALID, VALID
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.running.api.execution import open_plan
 from swarmproof.running.plan.errors import PlanError
@@ -29,11 +31,19 @@ def plan_election_test(name: str, say: Callable[[str], None], *, root: Path, wit
     within_s = within_s or ELECTION_WITHIN_S
     short_name, plan, text, folder = open_plan(name)
     request = RunRequest(
-        f"{short_name}-election", with_one_kill(plan, within_s), text, root, beside=folder, only_summary=True
+        f"{short_name}-election",
+        with_one_kill(plan, within_s),
+        text,
+        root,
+        beside=folder,
+        only_summary=True,
+        election_within_s=within_s,
     )
     code, contents = supervise(request)
     assert contents is not None
-    code, reason = conclusion(code, contents.verdict, read_faults(contents.run), within_s)
+    reason = contents.result.short_reason
+    if code == EXIT_VALID:
+        code, reason = conclusion(code, contents.verdict, read_faults(contents.run), within_s)
     say(f"{_LABELS.get(code, 'UNKNOWN')}: {reason}")
     return code
 
@@ -66,19 +76,10 @@ def with_one_kill(plan: Plan, within_s: float) -> Plan:
 def conclusion(
     code: int, verdict: Mapping[str, Any], faults: Sequence[FaultRecord], within_s: float
 ) -> tuple[int, str]:
-    """The exit code and its reason. A VALID run is not enough: it may have had no election, or no checked write."""
+    """The exit code and its reason. A VALID run is not enough: its workload may not count lost writes."""
     if code not in (EXIT_VALID, EXIT_UNKNOWN):
         return code, "see the verdict above"
-    if not faults or not faults[0].took_effect:
-        return EXIT_UNKNOWN, "the leader was not killed"
-    figures = faults[0].figures
-    elected_s, away_s = figures.get("new_leader_s"), figures.get("away_s") or 0
-    if elected_s is None or elected_s > min(within_s, away_s):
-        if away_s < within_s:
-            return EXIT_UNKNOWN, "the load ended before a new leader was due"
-        return EXIT_INVALID, f"no new leader within {within_s:g} s (--within)"
-    if not verdict.get("losses", {}).get("acknowledged"):
-        return EXIT_UNKNOWN, "a new leader was elected, but the plan's users recorded no writes to check"
-    if figures.get("first_ack_s") is None and figures.get("recovery_s") is None:
-        return EXIT_UNKNOWN, "a new leader was elected, but no write was acknowledged afterwards"
+    found, reason = election.outcome(faults, within_s, has_writes=bool(verdict.get("losses", {}).get("acknowledged")))
+    if found != VALID:
+        return EXIT_INVALID if found == INVALID else EXIT_UNKNOWN, reason
     return code, "all checks passed" if code == EXIT_VALID else "see the verdict above"

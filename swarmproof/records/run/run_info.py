@@ -292,6 +292,8 @@ class RunInfo(JsonRecord):
     tolerate: Sequence[str] = ()
     evidence: EvidenceBounds = EvidenceBounds()
     origin: Origin = Origin()
+    #: The `--within` of an election test.
+    election_within_s: float | None = None
 
     # Kept up to date by the supervisor, for the recovery deadline.
     absences: Sequence[Absence] = ()

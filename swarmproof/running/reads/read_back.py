@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
+from swarmproof.core.details import wants_details
 from swarmproof.records.histories.writers import Written, store_names, written_in
 from swarmproof.records.periods import show_s
 from swarmproof.records.run.existing_clusters import UNSUPPORTED, read_clusters
@@ -98,9 +99,11 @@ def wait_for_clusters(supervisor: Supervisor, say: Callable[[str], None]) -> dic
     return {cluster.name: _wait_for(cluster, supervisor, say) for cluster in supervisor.clusters}
 
 
-def print_preflight(run: RunDirectory, printer: Printer) -> None:
-    """Print what Locust found out about existing clusters before the load."""
+def print_preflight(run: RunDirectory, printer: Printer, started: Sequence[ClusterTarget] = ()) -> None:
+    """Print what Locust found out about existing clusters before the load; about `started` ones, only as a detail."""
     for cluster in read_clusters(run):
+        if started and all(members_at(cluster.writer.host, started)) and not wants_details():
+            continue
         for line in cluster.preflight_lines():
             printer.say(line)
         for line in cluster.warnings:

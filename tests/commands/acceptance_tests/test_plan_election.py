@@ -6,7 +6,10 @@ import pytest
 
 from swarmproof.commands.acceptance_tests.plan_election import conclusion
 from swarmproof.commands.new.protocol import write_cluster
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.judge import judge
+from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
+from swarmproof.records.run.run_info import RunInfo, update_run_info
+from tests.report.made import valid_run
 from tests.support.leftovers import swarmproof
 from tests.support.verdicts import assert_exit
 
@@ -35,6 +38,17 @@ def test_the_exit_code_follows_the_evidence(of_run: int, acknowledged: int, figu
 @pytest.mark.parametrize("faults", [[], [FaultRecord(1, "kill", "leader")]])
 def test_without_a_kill_nothing_is_known(faults: list[FaultRecord]) -> None:
     assert conclusion(0, {"losses": {"acknowledged": 9}}, faults, 5)[0] == 2
+
+
+def test_the_verdict_of_the_run_covers_the_election(tmp_path: Path) -> None:
+    run = valid_run(tmp_path)
+    kill = read_faults(run)[0]
+    kill.figures |= FAILOVER
+    append_fault(run, kill)
+    for within_s, expected in (5.0, (0, [])), (0.5, (1, ["election"])):
+        update_run_info(run, RunInfo(election_within_s=within_s))
+        decision = judge(run, write=False).decision
+        assert (decision.exit_code, [problem.kind for problem in decision.problems]) == expected
 
 
 def write_plan(folder: Path, nodes: int) -> None:
@@ -66,3 +80,4 @@ def test_two_nodes_fail_for_lack_of_a_majority(tmp_path: Path) -> None:
     done = swarmproof("election-test", "plan.toml", "--within=1", directory=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr
     assert done.stdout.splitlines()[-1].startswith("FAIL")
+    assert "verdict INVALID" in done.stdout

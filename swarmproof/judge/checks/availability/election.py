@@ -1,0 +1,36 @@
+"""The check of `swarmproof election-test PLAN`: did another node lead in time, and take writes?"""
+
+from collections.abc import Sequence
+
+from swarmproof.judge.case import Case
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.service_kinds import FAILED_HARNESS
+
+NAME = "election"
+
+
+def check(case: Case) -> Check | None:
+    if (within_s := case.info.election_within_s) is None:
+        return None
+    if case.damage or case.harness_problems() or any(seen.kind == FAILED_HARNESS for seen in case.observations):
+        return Check(NAME, UNKNOWN, "the election was not fully observed")
+    verdict, reason = outcome(case.faults, within_s, has_writes=bool(case.workloads))
+    return Check(NAME, verdict, reason, examined=Examined(len(case.faults), "faults"))
+
+
+def outcome(faults: Sequence[FaultRecord], within_s: float, *, has_writes: bool) -> tuple[str, str]:
+    """Return a verdict and its reason. The first fault is the kill of the leader."""
+    if not faults or not faults[0].took_effect:
+        return UNKNOWN, "the leader was not killed"
+    times = faults[0].times
+    elected_s, away_s = times.new_leader_s, times.away_s or 0
+    if elected_s is None or elected_s > min(within_s, away_s):
+        if away_s < within_s:
+            return UNKNOWN, "the load ended before a new leader was due"
+        return INVALID, f"no new leader within {within_s:g} s (--within)"
+    if not has_writes:
+        return UNKNOWN, "a new leader was elected, but the plan's users recorded no writes to check"
+    if times.first_ack_s is None and times.recovery_s is None:
+        return UNKNOWN, "a new leader was elected, but no write was acknowledged afterwards"
+    return VALID, f"a new leader was elected after {elected_s:.2f} s"
