@@ -249,7 +249,10 @@ class Fault:
 
     def healed(self, members: Sequence[Member]) -> str:
         """Return the line that is printed after healing, or "" for none."""
-        return f"{names_of(members)} {'is' if len(members) == 1 else 'are'} back"
+        text = f"{names_of(members)} {'is' if len(members) == 1 else 'are'} back"
+        if self.is_deadly and all(member.has_health_check for member in members):
+            return f"{text} according to the health check; requests may have worked earlier"
+        return text
 
     def links_for(self, options: Mapping[str, str]) -> str | None:
         """Return `needs_links` for a fault with these options."""

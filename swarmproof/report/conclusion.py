@@ -95,7 +95,8 @@ def judge_and_publish(
         _store(run, verdict, problems)  # the files that can be written must show this harness error too
         _write_reports(contents, markdown)
     for problem in problems:
-        printer.error(problem)
+        if printer.quiet or problem not in (contents.info.unexpected_deaths or ()):  # printed when it happened
+            printer.error(problem)
     printer.say("")
     print_report(run, printer.out, contents=contents)
     return Conclusion(contents.result, contents)

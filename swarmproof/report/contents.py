@@ -136,6 +136,12 @@ class Contents:
         return failures_of(self.load)
 
     @property
+    def request_names(self) -> set[str]:
+        """Including those of the warm-up, and failed ones beyond the limit on names."""
+        failed = {f"{error.type} {error.operation}" for error in self.info.load.errors}
+        return failed.union((self.with_warm_up or self.latency).operations())
+
+    @property
     def title(self) -> str:
         """For people: a run without a plan is called after its directory."""
         return self._given_title or self.run.path.name
@@ -159,6 +165,10 @@ class Contents:
         if seconds:
             return seconds[0] * NS_PER_S
         return self.faults[0].requested_ns if self.faults else None
+
+    def problem_note(self, problem: str) -> str:
+        """The message about a process that died names who failed."""
+        return problem if problem in (self.info.unexpected_deaths or ()) else f"harness error: {problem}"
 
     def elapsed_s(self, at_ns: int) -> float:
         return (at_ns - (self.start_ns or 0)) / NS_PER_S
@@ -208,7 +218,7 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
         _renew_verdict(contents, run, info)
     contents.warnings = [note for note in contents.notes if note not in routine]
     contents.notes += [text for name, text in contents.damage.items() if name != RUN_JSON]  # that has its note
-    contents.notes += [f"harness error: {text}" for text in contents.info.harness_problems]
+    contents.notes += map(contents.problem_note, contents.info.harness_problems)
     if damaged := contents.info.damaged:
         contents.notes.append(
             f"{RUN_JSON} is damaged: {count(len(damaged))} of its values were ignored, such as {damaged[0]}"

@@ -38,7 +38,7 @@ def run_markdown(contents: Contents) -> str:
         rows.append(cells(contents.latency.summary()))
     metrics = selected(contents.latency.metrics)
     parts = [
-        f"### {inline(contents.title)}: {inline(contents.result.headline)}",
+        f"### {inline(contents.title)}: {inline(contents.result.shown_headline)}",
         fenced(encodable(text) for _, text in summary_lines(summary_of(contents), is_complete=True)),
         table(COLUMNS, rows),
         _left_out(len(summaries)),

@@ -8,11 +8,12 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.answers import Decision
+from swarmproof.judge.answers import Decision, Finding
 from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.load_info import LocustExit
+from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.report.numbers import count
 from swarmproof.report.stored_verdict import StoredObservation, StoredVerdict
 from swarmproof.report.topics.ledgers import follower_losses, undeleted_objects
@@ -85,6 +86,17 @@ class Result:
     def headline(self) -> str:
         """The result in capitals, such as "VALID" or "THRESHOLD MISSED"."""
         return _HEADLINES[self.exit_code][0]
+
+    @property
+    def fatal_exit(self) -> Finding | None:
+        """The exit of a service, if that ended the run and gives it its exit code."""
+        worst = self.decision.problems[0] if self.decision and self.exit_code == EXIT_HARNESS else None
+        return worst if worst and worst.kind == EXIT else None
+
+    @property
+    def shown_headline(self) -> str:
+        """The headline for people. Programs get `headline`, which has one value for each exit code."""
+        return "SERVICE DIED" if self.fatal_exit else self.headline
 
     @property
     def colour(self) -> str:

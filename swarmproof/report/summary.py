@@ -10,7 +10,8 @@ test      sound; 3 things were not checked (--details)
 The values are the judge's. This only words them, and states each cause once.
 """
 
-from dataclasses import asdict, dataclass
+from collections.abc import Callable
+from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_VALID
@@ -65,6 +66,16 @@ class Summary:
     #: The most important first.
     remarks: tuple[Remark, ...]
 
+    def reworded(self, change: Callable[[str], str]) -> "Summary":
+        """Return it with `change` applied to each sentence."""
+        return replace(
+            self,
+            reason=change(self.reason),
+            rows=tuple(replace(row, text=change(row.text)) for row in self.rows),
+            next_steps=tuple(map(change, self.next_steps)),
+            remarks=tuple(Remark(label, change(text)) for label, text in self.remarks),
+        )
+
     def to_json(self) -> dict[str, Any]:
         return asdict(self) | {"remarks": [remark._asdict() for remark in self.remarks]}
 
@@ -97,6 +108,9 @@ class _Writer:
     def summary(self) -> Summary:
         result, decision = self._result, self._decision
         reason = self._why_valid() if result.exit_code == EXIT_VALID else self._state(decision.problems[0])
+        if death := result.fatal_exit:  # its sentence ends with a line of the log, which need not be the cause
+            names = dict.fromkeys(found.subject for found in death.consequences if found.kind == death.kind)
+            reason = f"{name_some(list(names))} died without a fault, which ended the test" if names else reason
         texts = self._clients(), self._lost(), self._recovery(), self._limits(), self._test()
         rows = tuple(
             Row(LABELS[question], question, self._answers[question].value, redact(text))
@@ -105,7 +119,7 @@ class _Writer:
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
         steps = tuple(map(redact, decision.next_steps or [suggestion(self._contents, decision)]))
         remarks = tuple(remarks_of(self._contents, result, untold))
-        return Summary(result.headline, result.colour, redact(reason), rows, steps, remarks)
+        return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks)
 
     def _state(self, finding: Finding) -> str:
         self._stated.update(found.sentence for found in (finding, *finding.consequences) if found.kind == finding.kind)
@@ -214,7 +228,7 @@ class _Writer:
     def _test(self) -> str:
         answer, died = self._answers[TEST], dead_users(self._contents)
         if problem := self._problem(TEST):
-            parts = [self._because("not sound", problem), died]
+            parts = [self._because("ended early" if self._result.fatal_exit else "not sound", problem), died]
         elif answer.value is Value.YES:
             flaws = " and ".join(filter(None, [died, "too short to show the recovery" * self._is_too_short()]))
             parts = [f"sound, but {flaws}" if flaws else "sound"]

@@ -14,11 +14,13 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from swarmproof.core.details import wants_details
 from swarmproof.core.listing import and_more
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.phases import BASELINE, CurrentPhase
 from swarmproof.report.numbers import count, duration, rate, some
+from swarmproof.report.text.names import short_name, with_short_names
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.terminal import printable
 from swarmproof.targets.cluster import ClusterTarget
@@ -104,7 +106,7 @@ class LiveProgress:
         parts = [self._elapsed(float(self._last.get("elapsed_s", 0.0)), width=5), *self._counts()]
         if self._last.get("p99_us"):
             parts.append(f"p99 {float(self._last['p99_us']) / 1000:.1f} ms")
-        for cluster in (one for one in self._clusters if one.has_leader):
+        for cluster in (one for one in self._clusters if one.has_leader and one.members[1:]):
             found = cluster.leader()
             name = cluster.member_of(found.node).name if found is not None else None
             state = f"leader {name} (term {found.term})" if found is not None else "no leader"
@@ -114,7 +116,10 @@ class LiveProgress:
     def _phase(self) -> list[str]:
         """A load without faults is not a baseline for anything."""
         is_plain = self.phase.name == BASELINE and not self._upcoming
-        return [printable(redact(self.phase.describe()))] if self.phase.name and not is_plain else []
+        if is_plain or not self.phase.name:
+            return []
+        text = printable(redact(self.phase.describe()))
+        return [text if wants_details() else with_short_names(text, text.split())]
 
     def _rate(self) -> str:
         """Return "" if it is too early to say."""
@@ -199,7 +204,7 @@ class LiveProgress:
     def _cells(name: str, one: dict[str, Any]) -> Iterable[str]:
         counts = [count(int(one.get(key, 0))) for key in ("count", "failed", "unknown")]
         times = [duration(float(one.get(key, 0.0))) if one.get("p99_us") else "–" for key in ("p50_us", "p99_us")]
-        return [printable(name), *counts, rate(float(one.get("rate", 0.0))), *times]
+        return [short_name(printable(name)), *counts, rate(float(one.get("rate", 0.0))), *times]
 
     @staticmethod
     def _cluster(cluster: ClusterTarget) -> Text:

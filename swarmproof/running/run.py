@@ -96,7 +96,7 @@ def _start(
     if launch.may_be_endless and plan.load.run_time is None and not (request.web or resolved.stages_s):
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
     directory = request.directory or RunDirectory.create(request.root, request.name)
-    printer.say(plan.title or request.name)
+    printer.say(plan.title or f"running {request.file.name if request.file else request.name}")
     if request.web and resolved.network.isolated:
         _ = resolved.web_port  # choose it now: inside the namespaces, the machine's ports cannot be probed
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users

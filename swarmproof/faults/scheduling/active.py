@@ -23,7 +23,7 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.leader_watch import ClusterWatch
-from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, join, start_or_run
 
 # A healed cluster whose old leader still leads after this much has not elected another one, and will not.
@@ -71,6 +71,8 @@ class ActiveFault:
         self._heal_now = injection.healing
         injection.report = self._report
         self._healed = threading.Event()
+        #: For a problem whose cause the supervisor prints, what to print in its place.
+        self._in_brief: dict[str, str] = {}
         self._injected_at: float | None = None
         self._ended: list[Member] = []
 
@@ -168,7 +170,7 @@ class ActiveFault:
             waited = await_commits(self.choice.cluster, self._abandoned.is_set)
             if waited:
                 record.why += f"; {waited}"
-                self._say(f"the {record.kind} was delayed so that it would interrupt writes: {waited}")
+                self._say(f"the fault was delayed so that it would interrupt writes: {waited}")
         record.before = cluster_state(self.choice.cluster)
         if self.fault.is_deadly and hides_commits(self.choice.cluster):
             record.before["hides_commits"] = True
@@ -316,7 +318,7 @@ class ActiveFault:
             if problems:
                 self.record.error = "; ".join([*([self.record.error] if self.record.error else []), *problems])
         self._healed.set()
-        if line := "; ".join(problems) or line:
+        if line := "; ".join(self._in_brief.get(problem, problem) for problem in problems) or line:
             self._say(line)
         self._write()
 
@@ -340,10 +342,13 @@ class ActiveFault:
         if self._abandoned.is_set():
             member.process.resume()
             return
+        starts = member.process.starts
         try:
             self.fault.heal_one(self._injection, member)
         except (Exception, SystemExit) as error:  # it would be lost with this thread
-            problems.append(f"{member.name} did not recover: {_message(self.record.kind, error)}")
+            problems.append(problem := f"{member.name} did not recover: {_message(self.record.kind, error)}")
+            if isinstance(error, TargetNotStarted) and member.process.starts > starts:
+                self._in_brief[problem] = f"{member.name} did not recover: it exited when it was restarted"
             return
         if not wait_until_back(self.choice.cluster, member, self._injection):
             problems.append(f"{member.name} is running, but found no leader within {BACK_WITHIN_S:g} s")
@@ -364,7 +369,7 @@ class ActiveFault:
         if self._is_between_services:
             return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"
         led = record.before.get("leader")
-        if led is not None and led == record.chosen:
+        if led == record.chosen and self.choice.cluster is not None and self.choice.cluster.members[1:]:
             return f"{record.kind} leader {led} (term {record.before['term']})"
         return f"{record.kind} {record.chosen}"
 

@@ -119,7 +119,7 @@ def _examined(examined: Coverage) -> str:
 
 
 def _notes(contents: Contents) -> list[str]:
-    errors = [f"harness error: {problem}" for problem in contents.result.harness_problems]
+    errors = map(contents.problem_note, contents.result.harness_problems)
     return list(dict.fromkeys([*contents.notes, *errors]))
 
 

@@ -48,5 +48,5 @@ def _verdict(run: RunDirectory) -> str:
     with contextlib.suppress(*BROKEN):
         if (verdict := StoredVerdict.from_json(mapping(run.read_json(VERDICT_JSON)))).verdict:
             result = result_of(verdict)
-            return f"{result.headline}: {result.reason}"
+            return f"{result.shown_headline}: {result.reason}"
     return f"not judged yet when this page was written; see `swarmproof check {run.path}`"

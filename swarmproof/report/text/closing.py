@@ -10,10 +10,11 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import some
 from swarmproof.report.summary import Summary
 from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, generator_texts
+from swarmproof.report.text.names import with_short_names
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
 
-#: At most 15 lines follow the table. One is empty, and one is kept for a warning about the exports.
+#: At most 15 lines follow the table, of which two are empty.
 MAX_LINES: Final = 13
 #: A longer line is continued on the next, if there is room.
 WIDTH: Final = 150
@@ -29,7 +30,7 @@ _NOUNS: Final = {"problem": "problem", "observed": "observation"}
 
 
 def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = False) -> list[Line]:
-    """Return at most `MAX_LINES` lines. With `is_complete`: all answers and next steps in full, without remarks."""
+    """Return at most `MAX_LINES` lines of text. With `is_complete`: all answers and next steps, without remarks."""
     reason, texts, steps = summary.reason, [row.text for row in summary.rows], summary.next_steps
     if not is_complete:
         reason, texts = _shortened(reason, _MAX_CHARS), [_shortened(text, _LIST_CHARS) for text in texts]
@@ -50,7 +51,7 @@ def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = Fal
         room -= len(rest)
         lines += [(style, first), *(("", part) for part in rest)]
     above = _remark_lines(_fitting(summary.remarks, room))
-    return [*above, *([("", "")] if 0 < len(above) < room else []), *lines, *last]
+    return [*above, *([("", "")] if above else []), *lines, *last]
 
 
 def load_test_lines(contents: Contents, records: str) -> list[Line]:
@@ -59,7 +60,8 @@ def load_test_lines(contents: Contents, records: str) -> list[Line]:
     remarks += remarks_of(contents, contents.result)
     stated = {remark.text for remark in remarks}
     remarks += [Remark("load", text) for text in generator_texts(contents.load) if text not in stated]
-    shown = _fitting([remark for remark in remarks if remark.text], MAX_LINES - 1)
+    names = contents.request_names
+    shown = _fitting([Remark(label, with_short_names(text, names)) for label, text in remarks if text], MAX_LINES - 1)
     return [*_remark_lines(shown), ("", _aligned("records", records))]
 
 

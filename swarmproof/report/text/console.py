@@ -1,6 +1,8 @@
 """The console summary of a run. A terminal adds only colour, so it shows the same text as a CI log."""
 
 import sys
+from dataclasses import replace
+from functools import partial
 
 from rich.console import Console
 from rich.text import Text
@@ -9,6 +11,7 @@ from swarmproof.core.details import wants_details
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.numbers import some
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.lines import (
@@ -25,12 +28,14 @@ from swarmproof.report.text.lines import (
     result_lines,
     threshold_lines,
 )
+from swarmproof.report.text.names import with_short_names
 from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.deploys import deploy_lines
 from swarmproof.report.topics.ledgers import ledger_lines
+from swarmproof.report.topics.logs import with_log_path
 from swarmproof.report.topics.metrics import metric_lines
-from swarmproof.report.topics.table import names_with_total, table_lines
+from swarmproof.report.topics.table import console_table
 from swarmproof.report.wording import encodable, fault_summary
 
 
@@ -63,20 +68,31 @@ def _writable(text: str, encoding: str) -> str:
 
 def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
     """The tables, the details if they are wanted, and the summary."""
-    summaries = [contents.latency.summary(name) for name in names_with_total(contents.latency)]
+    requests = console_table(contents.latency) + _warm_up_lines(contents)
     lines: list[Line] = []
-    for table in filter(None, [metric_lines(contents.latency.metrics) if with_metrics else [], table_lines(summaries)]):
+    for table in filter(None, [metric_lines(contents.latency.metrics) if with_metrics else [], requests]):
         lines += [("bold", table[0]), *(("", text) for text in table[1:]), ("", "")]
     if wants_details():
         lines += [*detail_lines(contents, with_races=with_races), ("", "")]
     return _printable(lines) + answer_lines(contents)
 
 
+def _warm_up_lines(contents: Contents) -> list[str]:
+    if contents.with_warm_up is None:
+        return []
+    omitted = contents.with_warm_up.summary().count - contents.latency.summary().count
+    return [f"not counted: {some(omitted, 'request')} in the warm-up"] if omitted else []
+
+
 def answer_lines(contents: Contents, *, with_report: bool = True) -> list[Line]:
     """The lines from the remarks to the path of the report."""
     page = contents.run.file(REPORT_HTML)
     report = str(page) if page.exists() else f"not written; see `swarmproof report {contents.run.path}`"
-    return _printable(summary_lines(summary_of(contents), report if with_report else "", is_complete=wants_details()))
+    summary = summary_of(contents)
+    summary = replace(summary, next_steps=tuple(with_log_path(step, contents) for step in summary.next_steps))
+    if not wants_details():
+        summary = summary.reworded(partial(with_short_names, names=contents.request_names))
+    return _printable(summary_lines(summary, report if with_report else "", is_complete=wants_details()))
 
 
 def detail_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:

@@ -65,13 +65,15 @@ class Printer:
 
 
 def targets_table(rows: Iterable[dict[str, Any]]) -> Table:
-    """Targets as `up` and `status` show them."""
+    """Targets as `up` and `status` show them, without empty columns."""
+    # The address is the one that a user can connect to.
+    rows = [row | {"address": row.get("forwarded") or row.get("address")} for row in rows]
+    columns = [key for key in row_keys() if any(row.get(key) not in (None, "") for row in rows)]
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for column in row_keys():
+    for column in columns:
         table.add_column(column, justify="right" if column in ("pid", "term") else "left", no_wrap=True)
-    for given in rows:
-        row = given | {"address": given.get("forwarded") or given.get("address")}  # the one that a user can connect to
-        table.add_row(*("" if row.get(key) is None else redact(str(row.get(key))) for key in row_keys()))
+    for row in rows:
+        table.add_row(*("" if row.get(key) is None else redact(str(row.get(key))) for key in columns))
     return table
 
 

@@ -28,6 +28,8 @@ def clients_text(contents: Contents, replies: Value) -> str:
     if not total.count:
         return "no request was completed"
     parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
+    if contents.with_warm_up is not None:
+        parts[0] += " after the warm-up"
     if attempts := contents.latency.count_in(Role.CONNECT, FAILED):
         parts[0] += f" (besides {some(attempts, 'connection attempt')})"
     if total.unknown:

@@ -4,7 +4,7 @@ Numbers with many values (ids, times) are folded into `#`; those with few (statu
 """
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from heapq import nlargest
@@ -30,6 +30,9 @@ _NUMBER: Final = re.compile(
     r"([0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}|0x[0-9A-Fa-f]+|[0-9A-Fa-f]{8,}|\d+(?:\.\d+)?)"
 )
 _ANY_NUMBER: Final = "#"
+#: Locust keeps only an error's text, in which HTTP libraries repeat the request. `requests` ends with its name.
+_FOR_URL: Final = re.compile(r""" for url: .*?(?=(?:['"]\))?$)""")
+_URL_PATH: Final = re.compile(r"""(://[^\s/'"]+|with url: )/[^\s'"]*""")
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +52,33 @@ def failures_of(load: dict[str, Any]) -> list[Failure]:
         for one in info.user_errors
     ]
     return folded(Failure(where, text, count) for where, text, count in rows if count is not None)
+
+
+def failures_by_cause(errors: Sequence[RequestError]) -> dict[str, list[Failure]]:
+    """Group failed requests whose errors differ only in the request's name or URL."""
+    trimmed = [(error.operation, _FOR_URL.sub("", error.error)) for error in errors]
+    name_counts = Counter(text for _, text in set(trimmed))
+    general, texts = [], defaultdict[str, set[str]](set)
+    for name, text in trimmed:
+        cause = _URL_PATH.sub(r"\1…", text)
+        # A text that several requests share has a name only by chance, as in "redirected to /login".
+        if name and name_counts[text] == 1:
+            cause = _without_word(cause, name)
+        texts[cause].add(text)
+        general.append(cause)
+    shown = [cause if len(texts[cause]) > 1 else min(texts[cause]) for cause in general]
+    groups = defaultdict[str, list[Failure]](list)
+    for failure in folded(
+        Failure(_joined(" ", error.type, error.operation), cause, error.count)
+        for error, cause in zip(errors, shown, strict=True)
+        if error.count is not None
+    ):
+        groups[failure.text].append(failure)
+    return groups
+
+
+def _without_word(text: str, word: str) -> str:
+    return re.sub(rf"(?<![\w/]){re.escape(word)}(?![\w/])", "…", text) if word in text else text
 
 
 def _joined(separator: str, *parts: object) -> str:
@@ -99,7 +129,7 @@ def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
     """Count, operation and reason for people to read: cut, and a last row for all that are not shown."""
     rows = [(failure.count, failure.operation, cut(failure.text)) for failure in failures[:MOST_ROWS]]
     if others := failures[MOST_ROWS:]:
-        rows.append((sum(failure.count for failure in others), "", f"{len(others)} other reasons: see run.json"))
+        rows.append((sum(failure.count for failure in others), "", f"{len(others)} more rows: see run.json"))
     return rows
 
 

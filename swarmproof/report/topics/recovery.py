@@ -52,11 +52,7 @@ def recovery_text(contents: Contents) -> str:
         text += f" at worst, in {some(len(faults), 'fault')}"
     elif faults[0].kind in IN_TURN:
         text = f"the longest outage was over after {length}"
-    since = faults[-1].requested_ns // NS_PER_S
-    was_sent = any(any(contents.latency.outcomes(name, since)) for name in time.too_rare)
-    are_all_known = not contents.info.load.warm_up_end_ns or contents.info.load.warm_up_end_ns <= since * NS_PER_S
-    why = "not sent after the fault" if are_all_known and not (was_sent or faults[1:]) else "too rare to judge"
-    return f"{text} ({why}: {name_some(time.too_rare, 2)})" if time.too_rare else text
+    return f"{text} (too rare to judge, or not sent again: {name_some(time.too_rare, 2)})" if time.too_rare else text
 
 
 def fault_story(contents: Contents, *, has_recovered: bool) -> str:

@@ -15,7 +15,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
-from swarmproof.report.topics.failures import Failure, cut, failures_of
+from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of
 from swarmproof.report.topics.generator import busy_seconds_text
 
 #: A generator that was overloaded in a smaller share of the seconds, as at the start, is left to the details.
@@ -100,9 +100,7 @@ def _example(contents: Contents, problems: Sequence[Finding]) -> str:
 
 def _failed_requests(load: LoadInfo, shown: int) -> list[str]:
     """The most frequent reasons. The first is usually the fault itself, so a run that failed needs the second too."""
-    by_reason: dict[str, list[Failure]] = defaultdict(list)
-    for failure in failures_of(LoadInfo(errors=load.errors).to_json()):
-        by_reason[failure.text].append(failure)
+    by_reason = failures_by_cause(load.errors)
     totals = {reason: sum(failure.count for failure in failures) for reason, failures in by_reason.items()}
     if not totals:
         return []

@@ -3,13 +3,17 @@
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.core.details import wants_details
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
-from swarmproof.report.numbers import count, rate, times_of
+from swarmproof.report.numbers import count, rate, some, times_of
+from swarmproof.report.text.names import short_name
 
 COLUMNS: Final = (
     "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
 )  # fmt: skip
 _CELL: Final = 9
+#: The table and the summary then fit on one tall screen.
+MAX_ROWS: Final = 30
 
 
 def cells(summary: Summary) -> list[str]:
@@ -35,6 +39,22 @@ def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
 def table_lines(summaries: Sequence[Summary]) -> list[str]:
     """Head and rows as aligned text; [] without rows."""
     return aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
+
+
+def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
+    """Without `--details`, names are shortened, and only those with the most failures, then requests, have a row."""
+    rows = [store.summary(name) for name in store.operations()]
+    total = [store.summary()] if with_total and rows[1:] else []
+    if wants_details() or not rows:
+        return table_lines(rows + total)
+    ranked = sorted(rows, key=lambda row: (row.failed + row.unknown, row.count), reverse=True)
+    omitted = {row.operation for row in ranked[MAX_ROWS:]}
+    shown = [row for row in rows if row.operation not in omitted] + total
+    lines = aligned([COLUMNS, *([short_name(name), *figures] for name, *figures in map(cells, shown))])
+    if omitted:
+        advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in omitted)
+        lines.append(f"not shown: {some(len(omitted), 'more name')} (--details){advice}")
+    return lines
 
 
 def aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:

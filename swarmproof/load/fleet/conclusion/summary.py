@@ -14,7 +14,7 @@ from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.failures import failures_of
 from swarmproof.report.topics.metrics import metric_lines
-from swarmproof.report.topics.table import table_lines
+from swarmproof.report.topics.table import console_table
 from swarmproof.targets.runtime.lost_output import write_or_drop
 
 
@@ -26,7 +26,7 @@ def stream_of(options: Any) -> TextIO:
 def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> None:
     """Print the percentiles of a test without a verdict, what is remarkable about it, and its run directory."""
     lines = [""]
-    for table in metric_lines(store.metrics), table_lines([store.summary(name) for name in store.operations()]):
+    for table in metric_lines(store.metrics), console_table(store, with_total=False):
         lines += [*table, ""] if table else []
     records = f"{run.path} (`swarmproof check {run.path}` checks them)"
     lines += _details(run, store, records) if wants_details() else _short_lines(run, store, records)

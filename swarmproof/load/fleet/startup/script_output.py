@@ -6,12 +6,15 @@ Both go to the log of the Locust process. That process marks the script's lines,
 import contextlib
 import logging
 import os
+import re
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final, TextIO
 
+from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.startup import wrap_logging_setup
 
@@ -21,6 +24,10 @@ SCRIPT_HANDLER: Final = "swarmproof.script"
 _HOST_MARK: Final = "host  "
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
+#: So many different lines are counted at a time.
+_MAX_COUNTED: Final = 10_000
+#: What Locust's log format begins with.
+_LOG_TIME: Final = re.compile(rf"^{MARK}\[\d{{4}}-[-\d :,]+\] ")
 
 
 class _MarkedStream:
@@ -93,11 +100,34 @@ class ScriptOutput:
     def __init__(self, logs: Sequence[Path], say: Callable[[str], None]) -> None:
         self._offsets = dict.fromkeys(logs, 0)
         self._say = say
+        self._counts = Counter[int]()
+        self._previous, self._has_folded = "", False
 
     def show_new(self) -> None:
         for path in self._offsets:
-            if lines := self._read(path):
-                self._say("\n".join(lines))
+            lines = self._read(path)
+            if shown := lines if wants_details() else list(self._folded(lines, path)):
+                self._say("\n".join(shown))
+
+    def _folded(self, lines: Iterable[str], path: Path) -> Iterator[str]:
+        """Show a repeated line the 1st, 10th, 100th, ... time.
+
+        A printed line is a repeat only directly after itself, because a script's own tables may have equal rows.
+        """
+        for line in lines:
+            text, is_logged = _LOG_TIME.subn("", line)
+            if len(self._counts) >= _MAX_COUNTED:
+                self._counts.clear()
+            may_repeat = is_logged or (line == self._previous and line.removeprefix(MARK).strip())
+            times = self._counts[hash(text)] = self._counts[hash(text)] + 1 if may_repeat else 1
+            self._previous = line
+            if times == 1:
+                yield line
+            elif str(times).rstrip("0") == "1":
+                yield f"{line} ({times} times so far)"
+            elif not self._has_folded:
+                self._has_folded = True
+                yield f"{MARK}... repeated lines are not shown (--details); see {path}"
 
     def _read(self, path: Path) -> list[str]:
         offset = self._offsets[path]

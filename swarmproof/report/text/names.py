@@ -1,0 +1,21 @@
+"""Shortens request names for the console. A request without `name=` has its whole URL as its name."""
+
+from collections.abc import Iterable
+from typing import Final
+
+#: With the figures beside it, a row of the table is then about as wide as the summary.
+NAME_CHARS: Final = 50
+
+
+def short_name(name: str) -> str:
+    """Leave out the middle, because similar URLs mostly differ at their ends."""
+    half = NAME_CHARS // 2
+    return name if len(name) <= NAME_CHARS else f"{name[: half - 1]}…{name[-half:]}"
+
+
+def with_short_names(text: str, names: Iterable[str]) -> str:
+    """A name in braces stays whole: it is part of a threshold or a tolerance, which the user may copy."""
+    for name in sorted(names, key=len, reverse=True):
+        if f"{{{name}" not in text:
+            text = text.replace(name, short_name(name))
+    return text
