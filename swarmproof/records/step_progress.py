@@ -19,6 +19,8 @@ from swarmproof.records.steps import observing
 STALL_S: Final = 60.0
 #: The interval between console lines. A step that ends sooner prints none.
 SHOW_EVERY_S: Final = 5.0
+#: Nor does one that, at its pace so far, takes fewer intervals than this.
+_SHORT_STEP: Final = 3
 _PUBLISH_EVERY_S: Final = 0.2
 _POLL_S: Final = 0.02
 
@@ -55,13 +57,13 @@ class _Lines:
     def __init__(self, say: Say | None) -> None:
         self._say = say
         self._last: _Progress | None = None
-        self._due_s = 0.0
+        self._began_s = self._due_s = 0.0
 
     def show(self, progress: _Progress) -> None:
         now, last, self._last = time.monotonic(), self._last, progress
         if last is None or last.step != progress.step:
-            self._due_s = now + SHOW_EVERY_S
-        elif self._say and now >= self._due_s:
+            self._began_s, self._due_s = now, now + SHOW_EVERY_S
+        elif self._say and now >= self._due_s and now - self._began_s >= progress.share * _SHORT_STEP * SHOW_EVERY_S:
             self._due_s = now + SHOW_EVERY_S
             self._say(f"{progress.step}: {progress.share:.0%}" if progress.share else f"{progress.step} ...")
 

@@ -177,7 +177,8 @@ class _Writer:
                 self._stated.update(found.sentence for found in stated[:1])
             return some_clauses(list(losses.values()), _NAMED)
         if (problem := self._problem(DATA)) and answer.value is Value.NO:
-            return self._because(f"{kept or 'not counted'}, but the data is wrong", problem)
+            text = f"{kept}; the violation is of another kind" if kept else "not counted, but the data is wrong"
+            return self._because(text, problem)
         if problem:
             is_counted = self._stored.losses and not self._stored.losses.at_least
             return self._because(f"{kept}, but the rest is unknown" if is_counted else "unknown", problem)

@@ -304,3 +304,11 @@ def test_a_deletion_outside_the_blocks_excuses_one_entry_and_no_pass(shop, are_n
     shop.read(refs[missing:], outside=[list(kind)])
     orders = shop.ledgers()["orders"]
     assert (orders.verdict, orders.lost) == (verdict, lost)
+
+
+@pytest.mark.parametrize(("status", "advice"), [(401, "login"), (500, "application's log"), ("not sent", "host")])
+def test_writes_that_all_fail_get_the_advice_for_their_usual_result(shop, status, advice):
+    shop.write(["a"], INFO, request="POST /orders -> 422")
+    shop.write(["b", "c"], INFO, request=f"POST /orders -> {status}")
+    check = next(check for check in shop.judge().checks if check.name == "ledger orders")
+    assert (check.verdict, str(status) in check.reason, advice in check.reason) == ("unknown", True, True)

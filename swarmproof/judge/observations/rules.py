@@ -440,7 +440,14 @@ RULES: Final[dict[str, Rule]] = {
         "The script made edits or deletions of a kind that had no effect in the proof of a `Resource`",
         UNKNOWN,
         tolerances=("unchecked",),
-        next_step="declare only fields that an update stores, or add --tolerate unchecked",
+        next_step="see why the application does not store them; if that is intended, add --tolerate unchecked",
+    ),
+    resources.HIDDEN_OBJECTS: Rule(
+        REPLIES,
+        "After a failure, reads of a mixed load did not find objects that were not lost",
+        UNKNOWN,
+        tolerances=("stale",),
+        next_step="let the application answer 503 until it can serve its data, or add --tolerate stale",
     ),
     resources.RACE_ERRORS: Rule(DATA, "Requests of a race got a 5xx", NOTED, tolerances=("race-errors",)),
     resources.UNTRIED_RACE: Rule(

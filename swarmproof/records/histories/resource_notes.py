@@ -3,11 +3,13 @@
 Each is a `resource` event whose value is a dict, and whose "note" is one of:
 
     plan      {"races": [...], "has_list": bool, "unchecked": [[field, why]], "source": "file:line", "edits_all": bool,
-              "ignored": [field], "upserts": bool, "unsent": [[request, why]]}, written before the load, so
-              that a missing result is noticed
+              "ignored": [field], "upserts": bool, "unsent": [[request, why]], "proved": [field],
+              "variables": [those of the login]}, written before the load, so that a missing result is noticed
     proof     the fields of `ResourceProof` that the checks rely on. If it has "places", the ledger's reads during the
               load have their values by place, and not by field
     failure   {"request", "reply", "status"}: the exchange at which the proof failed
+    blocked   {"request", "status"}: a mixed load sent no create, because that of a parent had failed
+    absence   {"path", "status"}: a mixed load took an object for lost, and did not count its read as a failure
     skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
               request. "removes" says that the request is expected to remove the object, unless the event fails
     links     {"mentions": [Mention]}: the objects that a request concerns; it lasts as long as the request
@@ -28,6 +30,8 @@ from swarmproof.records.histories.operations import OK
 PLAN: Final = "plan"
 PROOF: Final = "proof"
 FAILURE: Final = "failure"
+BLOCKED: Final = "blocked"
+ABSENCE: Final = "absence"
 SKIP: Final = "skip"
 LINKS: Final = "links"
 SEEN: Final = "seen"
@@ -66,6 +70,7 @@ ETAG_RACE: Final = "etag"
 RACE_KINDS: Final = {FIELD_RACE: "field race", DELETE_RACE: "delete race", ETAG_RACE: "etag race"}
 UNCHECKED_PART: Final = "unchecked part"
 UNPROVED_EDITS: Final = "unproved edits"
+HIDDEN_OBJECTS: Final = "hidden objects"
 RACE_ERRORS: Final = "race errors"
 UNTRIED_RACE: Final = "untried race"
 #: Fewer overlapping pairs without a finding are no pass. So many find a race of 15 % with a probability of 96 %.

@@ -7,6 +7,7 @@ import signal
 import time
 from collections.abc import Mapping, Sequence
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
 import gevent
@@ -28,7 +29,6 @@ from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
 from swarmproof.workloads.mixed_load.objects import OUR_TEXT
 from swarmproof.workloads.resources.api import Api, Exchange
-from swarmproof.workloads.resources.declaration import RESOURCES
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces, ResourceStep
 from swarmproof.workloads.resources.proof import ResourceProof
@@ -42,6 +42,7 @@ _GONE: Final = (404, 410)
 #: The clean-up stops after so many requests in a row without a response.
 _MAX_UNANSWERED: Final = 3
 _DELETING: Final = "deleting the test's objects"
+_CHECKING: Final = "checking what remains"
 #: The wait for the proofs that are under way. The object of a create that is cut off would have no known id.
 _PROOFS_S: Final = 5.0
 #: For the same reason, the users may finish their turns.
@@ -101,9 +102,9 @@ class CleanUp:
         """Clean up if the final reads never began."""
         if self._is_due and self._run:
             with publishing(self._run, logger.info):
-                self.run(host)
+                self.run(host, has_verdict=False)
 
-    def run(self, host: str | None) -> dict[str, list[str]]:
+    def run(self, host: str | None, *, has_verdict: bool = True) -> dict[str, list[str]]:
         """Clean up once for each test. Return the keys that remain, by resource; nothing if it was done before."""
         if not self._is_due:
             return {}
@@ -122,29 +123,38 @@ class CleanUp:
             if path not in self._removed
         ]
         self._is_due = False
-        with contextlib.suppress(OSError):  # the terminal may be gone
-            if remaining:  # a run shows what a script prints, but not swarmproof's log
-                print(self._warning([printable(redact(f"{path}: {why}")) for path, _, why in remaining]), flush=True)
+        lines = [printable(redact(f"{path}: {why}")) for path, _, why in remaining]
+        file = self._write_list(lines)
+        # What has no DELETE was expected to remain, so the verdict's line is enough.
+        if any(self.routes[name].can_delete or interruption or not has_verdict for _, name, _ in remaining):
+            which = f", such as {lines[0]}; see {file}" if file else f": {'; '.join(lines)}"
+            with contextlib.suppress(OSError):  # the terminal may be gone
+                # A run shows what a script prints, but not swarmproof's log.
+                print(f"warning: {plural(len(lines), 'object')} may be left behind{which}", flush=True)
         if interruption:
             raise interruption
-        return {one: [redact(key_of(path)) for path, name, _ in remaining if name == one] for one in self._names}
+        keys: dict[str, list[str]] = {name: [] for name in self._names}
+        for path, name, _ in remaining:  # a mere parent has no ledger, and counts for the first resource
+            keys[name if name in keys else self._names[0]].append(redact(key_of(path)))
+        return keys
 
-    def _warning(self, lines: Sequence[str]) -> str:
+    def _write_list(self, lines: Sequence[str]) -> Path | None:
         """`lines` has each remaining path with its reason. Several go into a file, if that can be written."""
-        warning = f"warning: {plural(len(lines), 'object')} may be left behind"
         if self._run and lines[1:]:
             with contextlib.suppress(OSError):
                 (file := self._run.file(_LEFT_BEHIND_FILE)).write_text("\n".join([*lines, ""]), encoding="utf-8")
-                return f"{warning}; remove those in {file.absolute()} yourself, such as {lines[0]}"
-        return f"{warning} for you to remove: {'; '.join(lines)}"
+                return file.absolute()
+        return None
 
     def _remove(self, objects: Sequence[tuple[str, str]], host: str, reasons: dict[str, str]) -> None:
         """Delete the objects, and add to `reasons` why a path may remain."""
         with requests.Session() as session:
             session.headers.update(self._headers)
             remover = _Remover(Api(session, host), self.routes)
-            for _ in range(2):  # one that cannot be deleted may go with its parent, or once nothing refers to it
-                for path, name in tracked(_DELETING, objects):
+            deletable = [(path, name) for path, name in objects if self.routes[name].can_delete]
+            # One that cannot be deleted may go with its parent, or once nothing refers to it.
+            for step, due in ((_DELETING, deletable), (_CHECKING, objects)):
+                for path, name in tracked(step, due):
                     if self._run and skip_clean_up_file(self._run).exists():
                         return
                     if path not in self._removed and (why := remover.remove(path, name)):
@@ -192,8 +202,8 @@ class _Remover:
             return ""
         if not read.ok:
             return str(read)
-        if name not in RESOURCES:
-            return "it is a parent without a DELETE"
+        if not routes.can_delete:
+            return "it has no DELETE"
         copied_text = auditor.copies.get(path, "") if auditor else ""
         if not (OUR_TEXT.search(read.text) and copied_text in read.text):
             return "it shows no text of this test, and may be another object"

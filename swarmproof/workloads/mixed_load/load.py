@@ -1,5 +1,6 @@
 """The declarations of a mixed load, and its users."""
 
+import contextlib
 import itertools
 import os
 import random
@@ -8,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from locust import HttpUser, events, task
+from locust.exception import RescheduleTask
 
 from swarmproof.core.redaction import remember_secret
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
@@ -34,6 +36,7 @@ class MixedLoad:
 
     def __init__(self, prefix: str = "", *, login: Mapping[str, str] | None = None, races: bool = True) -> None:
         self._prefix, self._races = prefix, races
+        self._login_variables = list((login or {}).values())
         self._headers: dict[str, str] = {}
         for header, variable in (login or {}).items():
             if not (value := os.environ.get(variable)):
@@ -59,16 +62,20 @@ class MixedLoad:
         read: str | Endpoint = "GET",
         update: str | Endpoint | None = None,
         fields: Sequence[str | Field] = (),
+        proved: Sequence[str] = (),
         delete: bool | str | Endpoint = True,
         **more: Any,
     ) -> Objects:
         """Declare a `Resource`, which also takes `more`, and have the users send its requests.
 
         `body` is that of a create. It may hold `TEXT`, `UUID`, any other function without arguments, and `other.ref()`.
-        One object of `parent` fills the placeholders of `create`. Raises TypeError or ValueError.
+        One object of `parent` fills the placeholders of `create`. `proved` names the fields that an update is known to
+        store, so that an edit without effect is a loss. With `delete=False`, no DELETE is ever sent.
+        Raises TypeError or ValueError.
         """
-        given = {"read": read, "update": update, "delete": "DELETE" if isinstance(delete, bool) else delete}
-        endpoints = {role: self._prefixed(as_endpoint(role, value, path)) for role, value in given.items() if value}
+        given = {"read": read, "update": update, "delete": "DELETE" if delete is True else delete}
+        endpoints: dict[str, Any] = {"delete": False}
+        endpoints |= {role: self._prefixed(as_endpoint(role, value, path)) for role, value in given.items() if value}
         path, create, listing = self._prefix + path, self._prefixed(as_endpoint("create", create)), None
         if isinstance(more.get("list"), str | Endpoint):
             listing = as_endpoint("list", more["list"])
@@ -78,13 +85,14 @@ class MixedLoad:
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
         existing = self._clean_up.existing
-        objects = Objects(routes, body, parent, as_fields(fields), bool(delete), existing, self._interruptions)
+        objects = Objects(routes, body, parent, as_fields(fields), existing, self._interruptions)
         more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": lambda: body, **more}
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
         # These never repeat, and an upsert by a constant fails the proof.
         generated = filter(callable, parts_of([body, create.query, create.headers]))
         more = {"upserts": any(part not in (TEXT, UUID) for part in generated), **more, **endpoints}
-        objects.name = EditedResource(path, create=create, id=id, fields=fields, parent=parents, **more).name
+        more |= {"create": create, "id": id, "fields": fields, "parent": parents}
+        objects.name = EditedResource(path, proved, self._login_variables, **more).name
         self._clean_up.add(objects.name, routes)
         self._resources.append(objects)
         return objects
@@ -103,8 +111,8 @@ class MixedLoad:
         """Declare a parent that cannot be deleted. Each process creates one, which is not checked and remains."""
         create, read = self._prefixed(as_endpoint("create", create)), self._prefixed(as_endpoint("read", read, path))
         listing = self._prefixed(as_endpoint("list", list)) if list else None
-        routes = Routes(self._prefix + path, create, id, read=read, listing=listing)
-        objects = Objects(routes, body, parent, (), False, self._clean_up.existing, self._interruptions, name=path)
+        routes = Routes(self._prefix + path, create, id, read=read, delete=False, listing=listing)
+        objects = Objects(routes, body, parent, (), self._clean_up.existing, self._interruptions, name=path)
         self._parents.append(objects)
         self._clean_up.routes[objects.name] = routes
         return objects
@@ -135,6 +143,12 @@ class MixedLoadUser(HttpUser):
         self.api._log_in(self.client)
         self._own: dict[Objects, list[Created]] = defaultdict(list)
 
+    def on_start(self) -> None:
+        """Create the mere parents. In a task, that request would be expected to recur after a fault."""
+        for objects in self.api._parents:
+            with contextlib.suppress(RescheduleTask):  # each turn tries again
+                objects.shared(self.client)
+
     @task
     def take_turn(self) -> None:
         """Create an object. Read one of this user's, update it and read it again. Every second time, delete it."""
@@ -145,10 +159,11 @@ class MixedLoadUser(HttpUser):
             own.append(new)
         if (one := self._read_one(objects, own)) is None:
             return
+        is_last = objects.routes.can_delete and (lap + 1) % TURNS_PER_DELETION == 0
         if objects.fields:
-            objects.update(self.client, one)
+            objects.update(self.client, one, is_last=is_last)
             objects.read(self.client, one)  # a later request may replace or delete this value
-        if objects.can_delete and (lap + 1) % TURNS_PER_DELETION == 0:
+        if is_last:
             own.remove(one)
             objects.delete(self.client, one)
 

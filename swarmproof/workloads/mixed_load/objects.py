@@ -13,8 +13,11 @@ from locust.clients import HttpSession
 from locust.exception import RescheduleTask
 
 from swarmproof.core.redaction import redact
+from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.plain_text import printable
+from swarmproof.records.recorder import recorder
 from swarmproof.workloads.resources.api import ABSENT, Exchange
+from swarmproof.workloads.resources.declaration import RESOURCES
 from swarmproof.workloads.resources.documents import MISSING, token, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
@@ -26,6 +29,14 @@ from swarmproof.workloads.resources.templates import Placeholder, fill, parts_of
 _TIMEOUT_S: Final = 30
 #: Ids may be reused, so an object is changed only after a read has shown such a text.
 OUR_TEXT: Final = re.compile(r"\bsp[0-9a-f]{10}\b", re.IGNORECASE)
+
+
+class _NoParent(RescheduleTask):
+    """The create of a shared object failed. `status` is 0 if it got no response."""
+
+    def __init__(self, request: str, status: int) -> None:
+        super().__init__(f"{request} failed")
+        self.request, self.status = request, status
 
 
 @dataclass
@@ -83,7 +94,6 @@ class Objects:
     body: dict[str, Any]
     parent: "Objects | None"
     fields: Sequence[Field]
-    can_delete: bool
     existing: dict[str, str]
     interruptions: Interruptions
     name: str = ""
@@ -94,9 +104,11 @@ class Objects:
             raise ValueError(f"{path}: parent= must be the resource whose path has the placeholders of create=")
         self._shared: Created | None = None
         self._lock = RLock()
-        self._has_had_id = self._has_lacked_id = False
-        #: In turn, so that a short test edits each one.
-        self._edited = itertools.cycle(self.fields)
+        self._has_had_id = self._has_lacked_id = self._was_blocked = self._was_replaced = False
+        self._create_status = 0
+        #: In turn, so that a short test edits each one. Edits just before a deletion take turns of their own, or the
+        #: final read would never see those of every second field.
+        self._edited, self._edited_last = itertools.cycle(self.fields), itertools.cycle(self.fields[::-1])
         in_body = [part for part in parts_of(self.body) if isinstance(part, Placeholder)]
         self._references = [part for part in (*in_body, *self.routes.placeholders) if isinstance(part, Reference)]
         self.routes.check_placeholders([reference.name for reference in self._references], in_body)
@@ -108,17 +120,24 @@ class Objects:
     def shared(self, client: Any) -> Created:
         """Return the object that is the parent of others, or that they refer to. No user changes or deletes it."""
         with self._lock:
-            known = self._shared if self.can_delete else None
+            known = self._shared if self.routes.can_delete else None
             if known and self.interruptions.may_have_lost(known) and self.read(client, known) is False:
                 self._shared = None  # or every create that needs it would fail from now on
             self._shared = self._shared or self.create(client)
         if self._shared is None:
-            raise RescheduleTask(f"{self.routes.create.route} failed")
+            raise _NoParent(self.routes.create.route, self._create_status)
         return self._shared
+
+    def _forget_if_lost(self, client: Any) -> None:
+        """A shared object that cannot be deleted is replaced only once, since it may merely be out of reach."""
+        with self._lock:
+            known = None if self.routes.can_delete or self._was_replaced else self._shared
+            if known and self.read(client, known) is False:
+                self._shared, self._was_replaced = None, True
 
     def forget_shared(self) -> None:
         """The clean-up of the previous test has deleted it."""
-        self._shared = None
+        self._shared, self._was_blocked, self._was_replaced = None, False, False
 
     def scope(self, client: Any) -> dict[str, Any]:
         values = {reference.name: reference.value(client) for reference in self._references}
@@ -130,7 +149,13 @@ class Objects:
     def create(self, client: Any) -> Created | None:
         if self._has_lacked_id and not self._has_had_id:  # id= is wrong, so nothing can be deleted
             return None
-        routes, values = self.routes, self.scope(client)
+        try:
+            routes, values = self.routes, self.scope(client)
+        except _NoParent as error:
+            if not self._was_blocked:
+                self._was_blocked = True
+                self._note(notes.BLOCKED, request=redact(error.request), status=error.status)
+            raise
         inherited = _texts_in(values)
         if routes.chosen:
             values[routes.chosen] = token()
@@ -138,7 +163,11 @@ class Objects:
         if (own_ids := routes.own_ids(body)) is not None:  # it may come to exist even if the request fails
             self.existing[routes.item_path(values | own_ids)] = self.name
         reply = self._send(client, routes.create, routes.create.request(values, body))
+        self._create_status = reply.status
         if not reply.ok:
+            needed = {self.parent, *(reference.target for reference in self._references)} if reply.status else ()
+            for other in filter(None, needed):
+                other._forget_if_lost(client)
             return None
         ids = new_ids(partial(self._send, client, routes.listing or routes.read), routes, values, reply)
         if ids is None and routes.needs_list:  # the reader looks for it after the load
@@ -165,12 +194,12 @@ class Objects:
             return bool(shown & one.texts if one.texts else shown)
         return False if read.status in ABSENT else None
 
-    def update(self, client: Any, one: Created) -> None:
+    def update(self, client: Any, one: Created, *, is_last: bool = False) -> None:
         """Change one field. An update that replaces the object also sets those that have no value yet."""
         update, current = self.routes.update, one.edits.current
         assert update is not None
         fields = {
-            next(self._edited),
+            next(self._edited_last if is_last else self._edited),
             *(field for field in self.fields if update.is_whole and field not in current),
         }
         changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}
@@ -188,14 +217,23 @@ class Objects:
             if not is_deleted:
                 self.existing[one.path] = self.name
 
+    def _note(self, note: str, **values: Any) -> bool:
+        """Return whether a check will see it. A mere parent has none."""
+        if recorder.events is None or self.name not in RESOURCES:
+            return False
+        RESOURCES[self.name].ledger.writer_for("write", is_edit=True)  # declares the ledger in this process
+        notes.add_note(recorder.events, self.name, note, **values)
+        return True
+
     def _send(self, client: Any, endpoint: Endpoint, request: Request, sought: Created | None = None) -> Exchange:
-        """To say that a lost object is absent is a correct response. The final read reports the loss."""
+        """To say that a lost object is absent is a correct response. The judge sees whether it was lost."""
         send = partial(client.request, request.method, request.url, **request.arguments(), timeout=_TIMEOUT_S)
         if not isinstance(client, HttpSession):
             return Exchange.of(request, send())
         if sought and self.interruptions.may_have_lost(sought):
             with send(name=endpoint.path, catch_response=True) as response:
-                if response.status_code in ABSENT:
+                status = response.status_code
+                if status in ABSENT and self._note(notes.ABSENCE, path=redact(sought.path), status=status):
                     response.success()
                     return Exchange.of(request, response)
         else:

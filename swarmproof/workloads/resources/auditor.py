@@ -37,7 +37,7 @@ from swarmproof.workloads.resources.documents import (
 from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login
 from swarmproof.workloads.resources.own_objects import Objects
-from swarmproof.workloads.resources.proof import ResourceProof, prove_resource
+from swarmproof.workloads.resources.proof import DELETE, ResourceProof, prove_resource
 from swarmproof.workloads.resources.routes import Matcher, key_of
 from swarmproof.workloads.resources.templates import Placeholder
 from swarmproof.workloads.resources.turns import TURNS
@@ -276,8 +276,14 @@ class Auditor:
         fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
         what = [f"{one}{fields}" if one == "update" else one for one in proof.operations]
         self.phase.say_routine(f"resource {self.name}: proved {'; '.join(what)} ({proof.requests} requests)")
-        for name, why in (proof.dropped | proof.unproved).items():
-            self.phase.say(f"resource {self.name}: dropped {name}: {why} ({self.declared.source})")
+        reasons = dict(proof.dropped)
+        if self.declared.routes.can_delete and DELETE in proof.unproved:
+            reasons[DELETE] = proof.unproved[DELETE]
+        if suspects := [name for name in proof.unchanged if name in self.declared.proved]:
+            self.phase.say(f"resource {self.name}: edits of {', '.join(suspects)} no longer read back")
+            self._show(proof.exchanges.get(suspects[0]))
+        for name in (name for name in reasons if name not in suspects):
+            self.phase.say(f"resource {self.name}: dropped {name}: {reasons[name]} ({self.declared.source})")
             self._show(proof.exchanges.get(name))
 
     def prepare(self, reader: Reader, writes: Sequence[Write]) -> None:

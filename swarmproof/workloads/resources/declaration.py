@@ -40,6 +40,10 @@ class Declaration:
     upserts: bool = True
     #: By request that the API offers and the script does not send, such as "PUT /notes/{id}", why not.
     unsent: Mapping[str, str] = field(default_factory=dict)
+    #: The fields whose edits `new api` has seen read back.
+    proved: tuple[str, ...] = ()
+    #: The environment variables that hold the login.
+    login_variables: tuple[str, ...] = ()
 
     @property
     def has_list(self) -> bool:

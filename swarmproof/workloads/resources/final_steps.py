@@ -54,6 +54,7 @@ class ResourceProofs(ResourceStep):
             unchecked = [[redact(name), redact(why)] for name, why in declared.unchecked.items()]
             plan = {"races": races, "has_list": declared.has_list, "unchecked": unchecked, "source": declared.source}
             plan |= {"ignored": list(map(redact, declared.ignored)), "edits_all": declared.edits_all}
+            plan |= {"proved": list(declared.proved), "variables": list(declared.login_variables)}
             plan["unsent"] = [[redact(request), redact(why)] for request, why in declared.unsent.items()]
             auditor.note(notes.PLAN, **plan, upserts=declared.upserts, has_links=True)
 

@@ -149,7 +149,10 @@ class Objects:
         return reply
 
     def delete(self, path: str) -> Exchange:
-        reply = self.send(self.routes.delete.request(self._values[path]))
+        request = self.routes.delete.request(self._values[path])
+        if not self.routes.can_delete:
+            return Exchange(request, 0, "not sent, because of delete=False")
+        reply = self.send(request)
         if path in self.alive and ((reply.ok and not self.deletes_in_vain) or reply.status in (404, 410)):
             self.alive.remove(path)
         return reply

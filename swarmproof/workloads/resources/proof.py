@@ -6,6 +6,7 @@ learn whether a DELETE notices that its object is missing. The caller cleans up 
 """
 
 import contextlib
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -23,7 +24,7 @@ from swarmproof.workloads.resources.documents import (
     value_at,
 )
 from swarmproof.workloads.resources.fields import Field, as_fields
-from swarmproof.workloads.resources.own_objects import Object, Objects
+from swarmproof.workloads.resources.own_objects import RETRY_PAUSES_S, Object, Objects
 from swarmproof.workloads.resources.places import Places, places_of
 from swarmproof.workloads.resources.vetting import Vetting
 
@@ -72,6 +73,8 @@ class ResourceProof:
     #: The dropped fields whose update succeeded without effect, and those whose update moved the object.
     ignored_by_update: list[str] = field(default_factory=list)
     moving: list[str] = field(default_factory=list)
+    #: Those of `ignored_by_update` that still showed their earlier value. They have `places` too.
+    unchanged: list[str] = field(default_factory=list)
     #: The dropped fields that lost the value we had sent when a free text was edited.
     reset: list[str] = field(default_factory=list)
     #: The fields of which an edit took effect only when it was repeated.
@@ -171,8 +174,9 @@ class _UpdateProver:
             place = result.places[item.name] = self._places.learned[item.name]
             if item.may_be_at(place) and value_at(first.document, place) is MISSING:
                 result.omitted.setdefault(item.name, None)
-            if value_at(control.edits.created, item.name) not in (MISSING, result.value(control.read, item.name)):
-                result.ignored_by_create.append(item.name)
+        for name in result.places:
+            if value_at(control.edits.created, name) not in (MISSING, result.value(control.read, name)):
+                result.ignored_by_create.append(name)
         if result.fields:
             result.operations.append(UPDATE)
             result.update = self._methods[0]
@@ -272,6 +276,9 @@ class _UpdateProver:
                 why += redact(
                     f'; if {elsewhere[0]} is no echo or history, declare Field("{name}", read="{elsewhere[0]}")'
                 )
+            elif MISSING is not self._places.value(item, before.document) == self._places.value(item, read.document):
+                result.unchanged.append(name)
+                result.places[name] = self._places.expected(item, read.document)
             raise _Dropped(why, reply)
         subject.edits.current[item] = value
         self._check_others(item, before, reply)
@@ -337,7 +344,10 @@ class _DeleteProver:
 
     def prove(self, subject: Object, control: Object) -> None:
         result, objects = self._result, self._objects
-        reply = objects.delete(subject.path)
+        if not objects.routes.can_delete:
+            result.unproved[DELETE] = "delete=False"
+            return
+        reply = self._delete(subject)
         if not reply.ok:
             result.unproved[DELETE], result.exchanges[DELETE] = str(reply), reply.transcript()
             return
@@ -359,6 +369,17 @@ class _DeleteProver:
         if objects.routes.assigned:
             result.reuses_ids = objects.create().path == subject.path or is_reused
         self._try_second_delete(control)
+
+    def _delete(self, subject: Object) -> Exchange:
+        """The load may hold a lock. A failed DELETE is repeated if a read shows that the path still has our object."""
+        reply = self._objects.delete(subject.path)
+        for pause_s in RETRY_PAUSES_S:
+            if reply.status != 500:
+                break
+            time.sleep(pause_s)
+            if self._objects.get(subject.path).document == subject.read.document:
+                reply = self._objects.delete(subject.path)
+        return reply
 
     def _try_second_delete(self, control: Object) -> None:
         """Delete an absent object. A small number could be given to another meanwhile, so a far one replaces it."""

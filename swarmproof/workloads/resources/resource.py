@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
 from types import FrameType
-from typing import Any
+from typing import Any, Literal
 
 from swarmproof.workloads.ledger.ledger import Ledger, check_function
 from swarmproof.workloads.resources.clients import WRITING
@@ -50,6 +50,8 @@ class Resource:
     """
 
     _edits_all = False
+    _proved: tuple[str, ...] = ()
+    _login_variables: tuple[str, ...] = ()
 
     def __init__(
         self,
@@ -60,7 +62,7 @@ class Resource:
         id: Ids = "id",
         read: str | Endpoint = "GET",
         update: str | Endpoint | None = None,
-        delete: str | Endpoint = "DELETE",
+        delete: str | Endpoint | Literal[False] = "DELETE",
         unchecked: Mapping[str, str] | None = None,
         unsent: Mapping[str, str] | None = None,
         ignored: Sequence[str] = (),
@@ -114,7 +116,8 @@ class Resource:
         used = routes.update and routes.update.method
         requests = {f"{method} {path}": why for method, why in methods.items() if method != used}
         details = *effects, reasons, tuple(ignored), source, self._edits_all, upserts, requests
-        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *details))
+        generated = self._proved, self._login_variables
+        register(Declaration(ledger, routes, checked, body, scope, lister, login, races, *details, *generated))
         watch_clients()
         mail()
 
@@ -133,6 +136,12 @@ class EditedResource(Resource):
     """That of a mixed load. An edit that the proof saw dropped counts even if the load ends before it sends one."""
 
     _edits_all = True
+
+    def __init__(self, path: str, proved: Sequence[str], login_variables: Iterable[str], **arguments: Any) -> None:
+        if not isinstance(proved, list | tuple) or not all(isinstance(name, str) for name in proved):
+            raise TypeError(f'{path}: proved= is a list of fields, such as ["title"]')
+        self._proved, self._login_variables = tuple(proved), tuple(login_variables)
+        super().__init__(path, **arguments)
 
 
 class _ResourceLedger(Ledger):

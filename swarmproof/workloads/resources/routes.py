@@ -4,7 +4,7 @@ import contextlib
 import functools
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, Literal
 from urllib.parse import parse_qs, quote, unquote
 
 from swarmproof.workloads.resources.documents import is_token, value_at
@@ -36,13 +36,16 @@ class Routes:
         *,
         read: str | Endpoint = "GET",
         update: str | Endpoint | None = None,
-        delete: str | Endpoint = "DELETE",
+        delete: str | Endpoint | Literal[False] = "DELETE",
         listing: str | Endpoint | None = None,
     ) -> None:
         if not (is_template(item) and PLACEHOLDER.search(item)):
             raise ValueError('the first argument is the path of one object, such as "/notes/{id}"')
         self.item, self.create = item, as_endpoint("create", create)
-        self.read, self.delete = as_endpoint("read", read, item), as_endpoint("delete", delete, item)
+        self.read = as_endpoint("read", read, item)
+        #: If not, swarmproof sends no DELETE, and `delete` only recognizes those of the script.
+        self.can_delete = delete is not False
+        self.delete = as_endpoint("delete", delete if self.can_delete else "DELETE", item)
         self.update = None if update is None else as_endpoint("update", update, item)
         self.listing = None if listing is None else as_endpoint("list", listing)
         self.names, in_create = self.read.names, self.create.names

@@ -84,3 +84,20 @@ def test_a_read_may_show_the_object_that_is_taking_over_a_lost_id(read_ns, wrong
     narrow(ledger, Story().add("note", {"note": notes.PROOF, "fields": ["a"]}).events[-1:])
     evidence = check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
     assert (evidence["lost"], evidence["wrong_contents"]) == (1, wrong)
+
+
+@pytest.mark.parametrize(
+    ("proved", "final", "lost"),
+    [(["a"], FIRST, 2), ([], FIRST, 0), (["a"], OTHER, 0), (["a"], OTHER.upper(), 0)],
+    ids=["frozen", "never proved", "late", "normalized"],
+)
+def test_a_field_that_fails_its_proof_has_lost_edits_only_if_it_once_passed_and_never_changes(proved, final, lost):
+    story = Story()
+    for path in ("/notes/1", "/notes/2"):
+        story.write(path[1:], {"a": FIRST}, id=path).change(path, {"a": OTHER}).saw(path, {"a": FIRST})
+    story.check({"/notes/1": {"a": final}, "/notes/2": {"a": FIRST}})
+    ledger = ledgers_in(story.events)["orders"]
+    proof = {"note": notes.PROOF, "fields": [], "unchanged": ["a"], "dropped": {"a": "no effect"}}
+    narrow(ledger, Story().add("note", proof).add("note", {"note": notes.PLAN, "proved": proved}).events[-2:])
+    evidence = check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
+    assert (evidence["lost_edits"], evidence["wrong_contents"]) == (lost, 0)

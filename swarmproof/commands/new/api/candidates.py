@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
-from itertools import chain
+from itertools import chain, islice
 from typing import Final
 
 from swarmproof.commands.new.api import values
@@ -50,7 +50,7 @@ class Candidate:
     update_skipped: Skip | None = None
     #: The reasons for caution that `--include` has set aside.
     overruled: list[Skip] = field(default_factory=list)
-    #: Its objects cannot be removed, and only an included resource needs one.
+    #: Its objects cannot be removed, but another resource needs one.
     only_parent: bool = False
     #: The methods and described paths of the operations that it accounts for.
     covers: set[tuple[str, str]] = field(default_factory=set, repr=False)
@@ -62,6 +62,10 @@ class Candidate:
     @property
     def can_delete(self) -> bool:
         return self.delete is not None
+
+    @property
+    def may_go_with_parent(self) -> bool:
+        return self.parent is not None and not self.parent.only_parent
 
     @property
     def names(self) -> list[str]:
@@ -107,7 +111,8 @@ def find_candidates(
         draft.candidate.nouns = nouns
     drafts.sort(key=lambda draft: len(draft.lineage()))
     included = {draft for draft in drafts if draft.matches(include, whole=True)}
-    needed = _needed_by(included, drafts, skip)
+    by_noun = {noun(draft.candidate.collection): draft for draft in reversed(drafts)}
+    needed = _needed_by(included, by_noun, skip) | _lasting_parents(drafts, by_noun, skip)
     tried = 0
     for draft in drafts:
         draft.decide(skip, is_included=draft in included, is_needed=draft in needed, is_late=tried >= MAX_TRIED)
@@ -295,6 +300,10 @@ class _Draft:
         if not self._is_removable(given):
             yield Skip(SkipKind.NO_DELETE, "it has no DELETE, so its objects could not be removed")
 
+    @cached_property
+    def caution_kinds(self) -> set[SkipKind]:
+        return {caution.kind for caution in self._cautions()}
+
     def _is_removable(self, given: int = 0) -> bool:
         has_parent = len(self.candidate.scope) > given
         return "DELETE" in self._routes or bool(has_parent and self.parent and self.parent._is_removable(given))
@@ -361,9 +370,18 @@ def _matches(path: str, patterns: Sequence[str], *, whole: bool = False) -> bool
     )
 
 
-def _needed_by(included: set[_Draft], drafts: Sequence[_Draft], skip: Sequence[str]) -> set[_Draft]:
+def _lasting_parents(drafts: Sequence[_Draft], by_noun: Mapping[str, _Draft], skip: Sequence[str]) -> set[_Draft]:
+    """Return those without a DELETE of which one object is all that another resource lacks."""
+    parents: set[_Draft] = set()
+    for draft in islice((draft for draft in drafts if not (draft.obstacle(skip) or draft.caution_kinds)), MAX_TRIED):
+        lacking = {other for other in _needed_by({draft}, by_noun, skip) if other.caution_kinds}
+        if all(other.caution_kinds == {SkipKind.NO_DELETE} for other in lacking):
+            parents |= lacking
+    return parents
+
+
+def _needed_by(included: set[_Draft], by_noun: Mapping[str, _Draft], skip: Sequence[str]) -> set[_Draft]:
     """Return those that can be tried, with their parents and what their creates refer to."""
-    by_noun = {noun(draft.candidate.collection): draft for draft in reversed(drafts)} if included else {}
     needed: set[_Draft] = set()
     pending = list(included)
     while pending:

@@ -132,7 +132,7 @@ class _Command:
                         self._say(*output.proved_lines(found, is_brief=len(tried) > output.FEW))
                 failure = overlap_failure(discovery, session)
             finally:
-                self._say(*_clean_up(session))
+                self._say(*_clean_up(session, has_data_folder="{data}" in (self._options.command or "")))
         proved = discovery.proved
         refusals = [found.failure for found in discovery.results.values() if isinstance(found.failure, Refused)]
         if not proved and refusals and all(refusal.status in (401, 403) for refusal in refusals):
@@ -156,7 +156,8 @@ class _Command:
 
         self._say(*output.unproved_lines(results, file, lines))
         tried = sum(not candidate.only_parent for candidate in discovery.results)
-        self._say(f"proved {measured.resources} of {plural(tried, 'resource')} with {session.requests} requests")
+        requests = plural(session.requests, "request")
+        self._say(f"proved {measured.resources} of {plural(tried, 'resource')} with {requests}")
         folders = (folder / f"api{number}" for number in itertools.count(2))
         self._show_include(next(free for free in folders if not free.exists()))
         if measured.resources:
@@ -260,10 +261,11 @@ def _ask(origin: str) -> None:
         raise NewFilesError("nothing was written; --skip PATTERN leaves out some of the endpoints")
 
 
-def _clean_up(session: OwnSession) -> Iterator[str]:
+def _clean_up(session: OwnSession, *, has_data_folder: bool) -> Iterator[str]:
     prefix = session.prefix
     if paths := [prefix + path for path in session.clean_up()]:
-        yield f"warning: {plural(len(paths), 'object')} could not be deleted, and must be removed: {' '.join(paths)}"
+        fate = " (what is stored in {data} is discarded now)" if has_data_folder else ""
+        yield f"leftover  {plural(len(paths), 'object')} could not be deleted: {' '.join(paths)}{fate}"
     for path in session.shared:
         yield f"warning: several creates led to {prefix}{path}; if it existed before, they have overwritten it"
     for write, count in Counter(f"{sent.method} {prefix}{sent.path}" for sent in session.unidentified).items():

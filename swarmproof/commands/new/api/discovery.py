@@ -99,7 +99,7 @@ class Discovery:
         self._prove_list(found)
         if recipe.delete and DELETE not in proof.operations:
             found.unused[DELETE] = Refused("its test objects may remain", proof.exchanges[DELETE])
-            if candidate.parent is None:
+            if not candidate.may_go_with_parent:
                 raise found.unused[DELETE]
             found.recipe = found.recipe.without_delete()
         return found
@@ -248,7 +248,7 @@ class Discovery:
             attempts.append((guess, read if reply.ok else reply))
         likeliest, evidence = attempts[0]
         self._session.api(likeliest.routes)  # for the clean-up
-        if candidate.parent is None:
+        if not candidate.may_go_with_parent:
             raise Refused("its test objects may remain, because a DELETE did not remove one", evidence)
         return likeliest
 

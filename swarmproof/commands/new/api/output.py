@@ -10,7 +10,7 @@ from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.discovery import LIST
 from swarmproof.commands.new.api.pacing import WRITERS, Measured, Pace
 from swarmproof.commands.new.api.recipe import Found, Refused
-from swarmproof.commands.new.api.skips import Skip
+from swarmproof.commands.new.api.skips import Skip, SkipKind
 from swarmproof.judge.verdict import plural
 from swarmproof.workloads.resources.proof import UPDATE
 
@@ -65,17 +65,24 @@ def endpoint_lines(tried: Sequence[Candidate], url: str, *, is_asking: bool) -> 
     which = "These endpoints" if is_whole else plural(len(tried), "resource")
     yield f"{which} of {url} will be used to create, change and delete test objects{':' if is_whole else '.'}"
     for candidate in tried:
-        edits = filter(None, (candidate.read, *candidate.updates, candidate.delete))
-        methods = ", ".join(dict.fromkeys(declared.endpoint.method for declared in edits))
+        methods: dict[str, dict[str, None]] = defaultdict(dict, {candidate.create: {candidate.method: None}})
+        for declared in filter(None, (candidate.read, *candidate.updates, candidate.delete)):
+            methods[declared.endpoint.path][declared.endpoint.method] = None
+        routes = [f"{', '.join(names)} {path}" for path, names in methods.items()]
+        routes += [candidate.listing.endpoint.route] if candidate.listing else []
         if is_whole or candidate.overruled:
-            yield f"  {candidate.method} {candidate.create}; {methods} {candidate.item}"
-        yield from (f"    included, although {reason}" for reason in dict.fromkeys(map(str, candidate.overruled)))
+            yield f"  {'; '.join(routes)}"
+        for reason in dict.fromkeys(candidate.overruled):
+            if candidate.only_parent and reason.kind is SkipKind.NO_DELETE:
+                yield "    only as a parent; it has no DELETE, so this command and each run leave one or a few behind"
+            else:
+                yield f"    included, although {reason}"
 
 
 def proved_lines(found: Found, *, is_brief: bool) -> Iterator[str]:
     recipe, proof = found.recipe, found.proof
     if recipe.candidate.only_parent:
-        yield f"parent    {recipe.candidate.item}: each run creates one, which cannot be deleted"
+        yield f"parent    {recipe.candidate.item}: one object for all users, without load or checks"
         return
     operations = [f"{name} ({', '.join(proof.fields)})" if name == UPDATE else name for name in proof.operations]
     line = f"proved    {recipe.candidate.item}: {', '.join([*operations, *([LIST] if recipe.listing else [])])}"

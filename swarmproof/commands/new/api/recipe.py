@@ -66,7 +66,7 @@ class Recipe:
             self.ids,
             read=self.candidate.read.endpoint,
             update=self.update,
-            delete=self.delete or "DELETE",
+            delete=self.delete or False,
             listing=self.listing,
         )
 

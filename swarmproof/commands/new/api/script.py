@@ -163,6 +163,7 @@ class Locustfile:
                 "name": (name, name if is_default_name else None),
                 "update": (short(recipe.update), None),
                 "fields": (recipe.fields, ()),
+                "proved": (tuple(name for name in found.proof.fields if name not in found.proof.unreliable), ()),
                 "ignored": (recipe.ignored, ()),
                 "unchecked": ({self._login.shown(k): self._login.shown(v) for k, v in recipe.unchecked.items()}, {}),
                 "unsent": (recipe.unsent, {}),

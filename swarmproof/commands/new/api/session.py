@@ -284,7 +284,7 @@ class OwnSession:
     def _target(self, routes: Routes, request: Request) -> _Object | None:
         """Return the object of ours that an update or a DELETE would change."""
         edit = routes.delete if request.method == "DELETE" else routes.update
-        if edit is None or edit.method != request.method:
+        if edit is None or edit.method != request.method or (edit is routes.delete and not routes.can_delete):
             return None
         for own in self._objects.values():
             is_undo = own.state is _State.HIDDEN and own is self._latest and edit is routes.update

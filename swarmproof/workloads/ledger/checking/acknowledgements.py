@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
 import numpy as np
@@ -10,8 +10,9 @@ import numpy as np
 from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
+from swarmproof.protocols.grpc import Code
 from swarmproof.records.histories import ledgers as records
-from swarmproof.records.histories.block_traces import BlockTrace
+from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace
 from swarmproof.records.histories.ledgers import trace_of
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.findings import LOST, Cause, Doubt, Finding
@@ -22,6 +23,7 @@ from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REF
 _IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
 #: If writes are redirected to more kinds of path than this, the paths have the names of their entries in them.
 _MAX_DESTINATIONS: Final = 3
+_SEE_LOG: Final = "see in the application's log why the writes fail"
 
 #: The server may have confirmed such a write. A fault explains the second group: it breaks off blocks and sessions.
 _UNDECIDED: Final = (records.PARTIAL, records.AMBIGUOUS, records.CONTRADICTED, records.UNOBSERVED)
@@ -35,11 +37,21 @@ def nothing_acknowledged(audit: Audit) -> Iterator[Doubt]:
     if leader := audit.ledger.follows:
         why = audit.obstacle or audit.leader_gap or f"nothing was found in {leader}, so nothing had to follow"
     else:
-        why = _why_unacknowledged(audit.writes)
+        why = why_unacknowledged(audit.writes)
     yield Doubt(Cause.NOTHING_ACKNOWLEDGED, why)
 
 
-def _why_unacknowledged(writes: Writes) -> str:
+def advice_for(status: int | None, login_variables: Sequence[str] = ()) -> str:
+    """Return the next step if all writes got that status, or no response."""
+    if not status:
+        return "check the host, and that the application runs"
+    if status in (401, 403, GRPC_OK + Code.UNAUTHENTICATED, GRPC_OK + Code.PERMISSION_DENIED):
+        where = f"in {' and '.join(login_variables)}" if login_variables else "of the script"
+        return f"check the login {where}: it may be missing, have expired or lack a permission"
+    return _SEE_LOG if status >= 500 else "compare the request with what the application expects"
+
+
+def why_unacknowledged(writes: Writes, login_variables: Sequence[str] = ()) -> str:
     if not writes.refs:
         return Advised("no write was recorded", "wrap the requests in the ledger's write()")
     indeterminate, refused = (grouped(writes.outcomes.count(outcome)) for outcome in (INDETERMINATE, REFUSED))
@@ -48,7 +60,13 @@ def _why_unacknowledged(writes: Writes) -> str:
         trace = writes.trace(row)
         if writes.causes.get(ref) in _UNDECIDED_OUTSIDE_FAULTS or not (trace.has_failure or trace.exception):
             return prefixed(f"{text} ", trace.advice())
-    return f"{text} {writes.trace(0)}"
+    endings = [tuple(last.status for last in writes.trace(row).attempts[-1:]) for row in range(len(writes.refs))]
+    usual = writes.trace(endings.index(Counter(endings).most_common(1)[0][0]))
+    if not usual.has_failure:  # the script raised
+        return f"{text} {usual}"
+    last = usual.attempts[-1]
+    step = _SEE_LOG if last.answer and not last.status else advice_for(last.status, login_variables)
+    return Advised(f"{text} {usual}", step)
 
 
 def undecided_writes(audit: Audit) -> Iterator[Doubt]:

@@ -14,8 +14,9 @@ from swarmproof.judge.questions import DATA, Finding
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import weigh, without_accusations
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.ledgers import CHANGE
+from swarmproof.records.histories.ledgers import CHANGE, STALE_RESPONSES
 from swarmproof.records.run.observations import Observation
+from swarmproof.workloads.ledger.checking.acknowledgements import advice_for, why_unacknowledged
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.findings import (
     LOST_EDITS,
@@ -65,8 +66,7 @@ def resource_doubts(audit: Audit) -> Iterator[Doubt]:
     findings, why = audit.of(*audit.findings), facts.doubt
     excuses = facts.excuses | {name for name, span in facts.expiries.items() if not _has_fault(audit.asked, *span)}
     if not facts.proof:
-        problem = ledger.read_problem
-        why = problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
+        why = _why_unproved(ledger, facts)
     elif excuses and not why and any(finding.kind != STALE_READS for finding in findings):
         why = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
         why = Advised(why, f'if it removes nothing, add harmless=["{min(excuses)}"]')
@@ -74,6 +74,18 @@ def resource_doubts(audit: Audit) -> Iterator[Doubt]:
         yield Doubt(Cause.UNRELIABLE_RESOURCE, why, findings)
     else:
         yield from (Doubt(Cause.UNCHECKED_OBJECTS, text) for text in _unchecked_objects(audit, facts))
+
+
+def _why_unproved(ledger: LedgerHistory, facts: ResourceFacts) -> str:
+    writes, variables, problem = ledger.writes, facts.plan.get("variables", ()), ledger.read_problem
+    if facts.blocked and not writes.refs:
+        request, status = facts.blocked[-1]["request"], facts.blocked[-1]["status"]
+        text = f"no object was created, because {request} for its parent got {status or 'no response'}"
+        return Advised(text, advice_for(status, variables))
+    traces = map(writes.trace, range(len(writes.refs)))
+    if writes.refs and not facts.failure and all(trace.has_failure or trace.exception for trace in traces):
+        return why_unacknowledged(writes, variables)
+    return problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
 
 
 def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
@@ -115,7 +127,7 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
         return [replace(check, not_checked=(*omitted, f"races on {name}: the resource was not proved"))]
     parts = list(_left_out(name, facts, unread))
     if check.verdict == VALID:  # what was declared and then left out may be just what is broken
-        check.observations += tuple(_observations(name, facts, parts))
+        check.observations += (*_observations(name, facts, parts), *_hidden_objects(audit, facts))
         if count := len(facts.released) + unread:
             check.reason += f", except {plural(count, 'object')} not checked"
     if not check.evidence["checked_updates"]:
@@ -168,7 +180,7 @@ def _left_out(name: str, facts: ResourceFacts, unread: int) -> Iterator[str]:
 def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator[Observation]:
     for field, count in facts.unproved_edits.items():
         what = f"{plural(count, 'edit')} of {field}" if field else plural(count, "deletion")
-        why = facts.proof["dropped"][field] if field else facts.proof["unproved"].get("delete")
+        why = facts.proof["dropped"].get(field, "none read back") if field else facts.proof["unproved"].get("delete")
         yield Observation(notes.UNPROVED_EDITS, name, f"{name}: {what} cannot be checked: {why}")
     for field in dict.fromkeys(facts.proof.get("unreliable", ())):
         text = f"{name}: in the proof, an acknowledged edit of {field} did not read back, but a later one did"
@@ -184,18 +196,32 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
         yield Observation(notes.UNCHECKED_PART, name, f"the check left out {text}")
 
 
+def _hidden_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Observation]:
+    """Nothing was lost, so the figures and the recovery have counted wrong responses as successes."""
+    for first in facts.absences[:1]:
+        text = (
+            f"{audit.name}: after a failure, {plural(len(facts.absences), 'read')} missed objects that were not lost "
+            f"(GET {first['path']} returned {first['status']}); the figures and the recovery count them as successes"
+        )
+        yield Observation(STALE_RESPONSES if audit.ledger.within_s else notes.HIDDEN_OBJECTS, audit.name, text)
+
+
 def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Check) -> Check:
     cause = conclusion.doubts[0].cause if conclusion.verdict == UNKNOWN else None
     if cause in (Cause.UNRELIABLE_RESOURCE, Cause.UNCHECKED_OBJECTS):
         evidence = {"lost_at_least": False} | without_accusations(check.evidence)
         return replace(check, evidence=evidence, observations=())
+    if facts.frozen_fields and conclusion.proven.get(LOST_EDITS):
+        step = f"see why an update no longer stores {', '.join(facts.frozen_fields)}, as it did for `new api`"
+        return replace(check, next_step=f"{step}; if that is intended, change fields= ({facts.plan.get('source')})")
     # The ledger's remedy is a method that a resource lacks.
     if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
         why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
-        return replace(
-            check, reason=f"{name}: {why}", next_step="let one user edit each object, with values from text()"
-        )
+        step = "let one user edit each object, with values from text()"
+        if facts.proof["dropped"] and not facts.skipped:
+            step = "see what the application does with an update; if edits appear late, pass within="
+        return replace(check, reason=f"{name}: {why}", next_step=step)
     return check
 
 

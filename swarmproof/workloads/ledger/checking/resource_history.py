@@ -9,7 +9,7 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.entry_values import fields_of, from_tokens, token_of, tokens_of
+from swarmproof.records.histories.entry_values import digest_of, fields_of, from_tokens, token_of, tokens_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
@@ -31,6 +31,11 @@ class ResourceFacts:
     races: dict[str, dict[str, Any]] = field(default_factory=dict)
     listing: dict[str, Any] = field(default_factory=dict)
     failure: dict[str, Any] = field(default_factory=dict)
+    #: The notes of these kinds.
+    blocked: list[dict[str, Any]] = field(default_factory=list)
+    absences: list[dict[str, Any]] = field(default_factory=list)
+    #: The fields that `new api` had proved, and that no edit of this test has changed.
+    frozen_fields: list[str] = field(default_factory=list)
     #: By what was left out and why, the paths of the objects.
     skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
     #: The objects of which nothing is required.
@@ -71,6 +76,8 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     facts.failure = (found[notes.FAILURE] or [{}])[-1]
     if "places" in proof:
         ledger.steps = Steps(_by_field(step, proof) for step in ledger.steps)
+    facts.blocked, facts.absences = found[notes.BLOCKED], found[notes.ABSENCE]
+    _restore_frozen_fields(ledger, facts)
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
     sent = (token for values in ledger.writes.field_values.values() for token in tokens_of(values))
@@ -80,6 +87,31 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     for note in found[notes.CLEANED]:
         facts.left_behind = list(map(str, note["paths"]))
     return facts
+
+
+def _restore_frozen_fields(ledger: LedgerHistory, facts: ResourceFacts) -> None:
+    """Check a field that failed this run's proof after all, if it once passed and no read has seen it change.
+
+    An edit that appears late, or in another form, changes what the reads of its object show.
+    """
+    proof = facts.proof
+    names = [name for name in proof.get("unchanged", ()) if name in facts.plan.get("proved", ())]
+    if not (names and ledger.read):
+        return
+    creates, deleted = Counter(ledger.writes.ids), {step.key for step in ledger.steps if step.kind == DELETE}
+    reads = [(step.key, step.values) for step in ledger.steps if step.kind == SAW]
+    reads += [(key, values) for key, values in ledger.read.field_values.items() if key not in deleted]
+    shown = defaultdict(list)
+    for key, values in reads:
+        for name, token in fields_of(values) if creates[key] == 1 else ():
+            shown[key, name].append(digest_of(token))
+    compared = {name for (_, name), digests in shown.items() if len(digests) > 1}
+    changed = {name for (_, name), digests in shown.items() if len(set(digests)) > 1}
+    facts.frozen_fields = [name for name in names if name in compared - changed]
+    facts.proof = proof | {
+        "fields": [*proof["fields"], *facts.frozen_fields],
+        "dropped": {name: why for name, why in proof["dropped"].items() if name not in facts.frozen_fields},
+    }
 
 
 def _expect_all_edits(facts: ResourceFacts) -> None:

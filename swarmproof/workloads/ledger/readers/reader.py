@@ -117,6 +117,8 @@ class Reader:
         self.environment = environment
         self._client: ReadClient | None = None
         self._began, self._progress = 0.0, StallTimer()
+        #: When the first read that showed its progress began.
+        self._first_shown = 0.0
 
     def close(self) -> None:
         """The next read starts a new session and logs in again."""
@@ -176,7 +178,9 @@ class Reader:
     def _advance(self, share: float) -> None:
         self._progress.restart()
         if time.monotonic() - self._began > _SHORT_READ_S:
-            advance(f"reading ledger {self.ledger.name}", min(share, 1.0))
+            self._first_shown = self._first_shown or self._began
+            again = "" if self._first_shown == self._began else " again"
+            advance(f"reading ledger {self.ledger.name}{again}", min(share, 1.0))
 
     def _count_foreign(self, value: str, snapshot: Snapshot) -> None:
         snapshot.foreign_rows += 1

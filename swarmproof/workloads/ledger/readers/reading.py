@@ -208,6 +208,11 @@ class FinalRead:
         visible = (one for one in kept if one.server_id is not None or not uses_ids)
         return any(self.snapshot.has(one) and not leader.has(one) for one in visible)
 
+    @property
+    def is_only_confirming(self) -> bool:
+        """Whether all was found, and no deadline has to be waited for."""
+        return not (self.error or self._missing or self._values.behind or self._within_s)
+
     def progress(self) -> str:
         if self.error:
             return f"no final read: {self.error}" if self.is_settled else f"retrying the final read: {self.error}"
@@ -446,7 +451,8 @@ class LedgerFinalReader(FinalReader):
                     reads.pop(name).record(LedgerLog(self._log, name), numbers[name])
                     self.phase.say_routine(f"ledger {name}: {read.progress()}")
                 elif is_due and not read.is_settled:
-                    self.phase.say(f"ledger {name}: {read.progress()}")
+                    say = self.phase.say_routine if read.is_only_confirming else self.phase.say
+                    say(f"ledger {name}: {read.progress()}")
             if reads:
                 gevent.sleep(max(POLL_S - repeats_s, (time.monotonic() - began) / 50))
 

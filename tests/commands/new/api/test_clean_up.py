@@ -42,7 +42,7 @@ def verdict_in(folder):
 def warned(output):
     (warning,) = re.findall(r"may be left behind.*", output)
     file = re.search(r"/\S+/left-behind.txt", warning)
-    return set(re.findall(rf"(?m)(?:^|remove: ){PREFIX}(\S+): ", Path(file[0]).read_text() if file else warning))
+    return set(re.findall(rf"(?m)(?:^|behind: ){PREFIX}(\S+): ", Path(file[0]).read_text() if file else warning))
 
 
 @pytest.mark.sample(1)

@@ -51,6 +51,16 @@ def test_include_adds_what_a_resource_needs_and_nothing_else() -> None:
     assert tried(include=["sets"], skip=["/tenants/{name}"]) == {"orders"}
 
 
+@pytest.mark.parametrize(
+    ("parent", "skip", "is_used"), [("shelf", [], True), ("webhook", [], False), ("shelf", ["books"], False)]
+)
+def test_a_harmless_parent_without_delete_is_used_if_another_resource_needs_it(parent, skip, is_used) -> None:
+    paths = {f"/{parent}": {"post": body(name=TEXT)}, f"/{parent}/{{id}}": {"get": {}}}
+    paths |= resource("/books", "/books/{id}", [f"{parent}_id"], **{f"{parent}_id": TEXT})
+    candidate = found(paths, skip=skip)[parent]
+    assert (candidate.only_parent, not candidate.skipped) == (is_used, is_used)
+
+
 def test_a_parameter_replaces_a_parent_but_never_an_objects_own_id() -> None:
     resources = found(parameters={"tenant": "t", "database": "d"})
     assert (resources["sets"].create, resources["sets"].parent) == ("/tenants/t/databases/d/sets", None)

@@ -268,7 +268,7 @@ def test_an_unproved_resource_is_ready_to_be_corrected_at_the_printed_line(tmp_p
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("given", "added"), [({"include": ["/notes"]}, 2), ({"parameters": ["folder_id=0"]}, 0)])
+@pytest.mark.parametrize(("given", "added"), [({}, 2), ({"parameters": ["folder_id=0"]}, 0)])
 def test_a_parent_without_delete_is_created_once_for_each_command_or_named(app, tmp_path, given, added) -> None:
     paths = {"/folders/": {"post": body(["title"], title=TEXT)}, "/folders/{id}/": {"get": {}}}
     app.description = description(paths | resource("/folders/{folder_id}/notes", "/folders/{folder_id}/notes/{number}"))
