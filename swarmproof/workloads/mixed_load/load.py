@@ -91,6 +91,7 @@ class MixedLoad:
         # These never repeat, and an upsert by a constant fails the proof.
         generated = filter(callable, parts_of([body, create.query, create.headers]))
         more = {"upserts": any(part not in (TEXT, UUID) for part in generated), **more, **endpoints}
+        more.setdefault("harmless", [other.routes.create.route for other in self._parents])
         more |= {"create": create, "id": id, "fields": fields, "parent": parents}
         objects.name = EditedResource(path, proved, self._login_variables, **more).name
         self._clean_up.add(objects.name, routes)

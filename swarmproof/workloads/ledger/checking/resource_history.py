@@ -96,11 +96,12 @@ def _restore_frozen_fields(ledger: LedgerHistory, facts: ResourceFacts) -> None:
     """
     proof = facts.proof
     names = [name for name in proof.get("unchanged", ()) if name in facts.plan.get("proved", ())]
-    if not (names and ledger.read):
+    if not names:
         return
     creates, deleted = Counter(ledger.writes.ids), {step.key for step in ledger.steps if step.kind == DELETE}
     reads = [(step.key, step.values) for step in ledger.steps if step.kind == SAW]
-    reads += [(key, values) for key, values in ledger.read.field_values.items() if key not in deleted]
+    if ledger.read:  # the reader narrows the ledger too, to know which fields to record
+        reads += [(key, values) for key, values in ledger.read.field_values.items() if key not in deleted]
     shown = defaultdict(list)
     for key, values in reads:
         for name, token in fields_of(values) if creates[key] == 1 else ():
