@@ -12,8 +12,10 @@ from locust import HttpUser, events, task
 from locust.exception import RescheduleTask
 
 from swarmproof.core.redaction import remember_secret
+from swarmproof.workloads.ledger.readers.read_client import ReadClient, ReadError
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
 from swarmproof.workloads.mixed_load.objects import Created, Interruptions, Objects, Reference
+from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.documents import leaves
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field, as_fields
@@ -145,10 +147,12 @@ class MixedLoadUser(HttpUser):
         self._own: dict[Objects, list[Created]] = defaultdict(list)
 
     def on_start(self) -> None:
-        """Create the mere parents. In a task, that request would be expected to recur after a fault."""
+        """Create the mere parents outside the statistics, where a request is expected to recur after a fault."""
         for objects in self.api._parents:
-            with contextlib.suppress(RescheduleTask):  # each turn tries again
-                objects.shared(self.client)
+            with covered(), ReadClient(self.environment, self.host) as client:
+                self.api._log_in(client)
+                with contextlib.suppress(RescheduleTask, ReadError, OSError):  # each turn tries again, and is counted
+                    objects.shared(client)
 
     @task
     def take_turn(self) -> None:

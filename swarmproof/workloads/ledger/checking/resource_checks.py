@@ -14,7 +14,7 @@ from swarmproof.judge.questions import DATA, Finding
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import weigh, without_accusations
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.ledgers import CHANGE, STALE_RESPONSES
+from swarmproof.records.histories.ledgers import CHANGE, STALE_RESPONSES, UNSEEN_EDITS
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.acknowledgements import advice_for, why_unacknowledged
 from swarmproof.workloads.ledger.checking.audit import Audit
@@ -213,7 +213,9 @@ def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Ch
         return replace(check, evidence=evidence, observations=())
     if facts.frozen_fields and conclusion.proven.get(LOST_EDITS):
         step = f"see why an update no longer stores {', '.join(facts.frozen_fields)}, as it did for `new api`"
-        return replace(check, next_step=f"{step}; if that is intended, change fields= ({facts.plan.get('source')})")
+        step += f"; if that is intended, change fields= ({facts.plan.get('source')})"
+        others = tuple(seen for seen in check.observations if seen.kind != UNSEEN_EDITS)  # the reason counts those
+        return replace(check, next_step=step, observations=others)
     # The ledger's remedy is a method that a resource lacks.
     if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]

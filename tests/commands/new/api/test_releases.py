@@ -61,16 +61,16 @@ def test_objects_that_are_absent_after_a_failure_are_hidden_or_lost(app, tmp_pat
 
     def intercept(method, path, _):
         number = next(creates) if method == "POST" else 0
-        if number == 40:
+        if number == 24:
             hidden.update(app.objects)
             app.objects = {} if is_lost else app.objects
             return 503, {}
-        if number == 55:
+        if number == 36:
             hidden.clear()
         return method == "GET" and not is_lost and "pins" in path and path.removeprefix(PREFIX) in hidden and (403, {})
 
     app.intercept = intercept
-    done = run_briefly(tmp_path, "-t", "6s")
+    done = run_briefly(tmp_path, "-t", "10s")
     kinds = {finding["kind"] for finding in verdict_in(tmp_path)["findings"]}
     expected = (1, {"lost writes"}) if is_lost else (EXIT_UNKNOWN, {"hidden objects"})
     assert (done.returncode, kinds & {"lost writes", "hidden objects"}) == expected, done.stdout
