@@ -251,6 +251,7 @@ class Auditor:
             self._accept(proof)
             return
         self.failure, self._given_login = proof.failure, None
+        self.renew_scope()
         if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
             self.failure = Advised(self.failure, "if the script's first body cannot be sent again, pass example=")
             self._renews_all = True
