@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from swarmproof.load.connections.base import REPLY_TIMEOUT_S
 from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
+from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.protocols.errors import LocalProtocolError
@@ -436,3 +437,4 @@ def _register(parser: Any, **_: Any) -> None:
 
 
 guard_web_ui()
+update_clock_at_init()

@@ -24,12 +24,14 @@ from locust.runners import MasterRunner, WorkerRunner
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
+from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.records.storage.values import read_json
 
 __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 
 guard_web_ui()
+update_clock_at_init()
 
 
 class Feed:

@@ -37,6 +37,7 @@ from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
+from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -115,6 +116,7 @@ remember_default_options()
 interrupt_in_main_greenlet()
 add_own_options(_add_options)
 guard_web_ui()
+update_clock_at_init()
 prepend_listener(events.init, lambda environment, **_: script_exit.attach(environment, needs_verdict))
 events.init.add_listener(_on_init)
 redact_locust_output()
