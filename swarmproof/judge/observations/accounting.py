@@ -13,7 +13,7 @@ from swarmproof.judge.questions import EXPLAINED
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Ruling
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
-from swarmproof.records.run.service_kinds import RESTART, UNHEALTHY
+from swarmproof.records.run.service_kinds import REMOVED_POD, RESTART, UNHEALTHY, UNRECOVERED
 
 _WORST_FIRST: Final = (INVALID, UNKNOWN, NOTED, EXPLAINED)
 
@@ -101,6 +101,10 @@ class Accounting:
     def _ruling(self, group: Sequence[Observation], explanation: str) -> Ruling:
         first, rule = group[0], RULES.get(group[0].kind, DEFAULT_RULE)
         times = [at for one in group for at in (one.from_ns, one.to_ns) if at is not None]
+        if first.kind in (REMOVED_POD, UNRECOVERED) and (end_ns := self._case.info.load.end_ns):
+            # Services are watched and probed after the load, which would give one outage several ends.
+            until_ns = max(end_ns, *(found.from_ns or 0 for found in group))
+            times = [min(at_ns, until_ns) for at_ns in times]
         return Ruling(
             first.kind,
             first.subject,

@@ -25,6 +25,7 @@ from swarmproof.judge.outages.periods import (
     narrowed,
     outages_around,
 )
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.silence import Demand, Gap
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, BUSY, FAMILY, RARE_NAMES, Requests
@@ -126,6 +127,13 @@ def _outages(
             late, took_us = latency.histogram(None, start_s=int(line.end_s + LATE_S)), outage.length_s * US_PER_S
             waiting = late.above(took_us / 2).total - late.above(took_us + US_PER_S).total
             is_proven &= waiting >= min(requests.load.users or 2, 2)
+        if (
+            not outage.has_ended
+            and outage.symptom == HUNG
+            and (waited_s := outage.last_s - outage.series_s) < RELAPSE_S
+        ):
+            # The end of the load may have cut off requests that were only as slow as earlier ones.
+            is_proven &= waited_s >= STALL_FACTOR * line.histogram(worked, first).max_us / US_PER_S
         found = replace(outage, is_suspicion=not is_proven, is_cold_start=first <= worked)
         is_given_up = not outage.has_ended and outage.symptom == HUNG and outage.last_s < line.end_s - RELAPSE_S
         if is_given_up and line.counts(first, int(line.end_s)).failed < MIN_FAILURES:

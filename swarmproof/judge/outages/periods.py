@@ -60,6 +60,8 @@ class Incident:
     was_tried: bool = True
     #: With a `doubt` about the closing window: how likely its failures are for a server that has recovered.
     chance: float = 1.0
+    #: Whether it is a silence that began when users became blocked in their client.
+    has_blocked_users: bool = False
 
     @property
     def is_doubtful(self) -> bool:

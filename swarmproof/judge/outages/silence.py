@@ -9,6 +9,7 @@ import contextlib
 import heapq
 from bisect import bisect_left
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
@@ -98,7 +99,8 @@ class Demand:
         after = next(iter(self._seconds_with_users(gap)), gap.after + 2) - 2  # users are noticed up to a second late
         bounds = after, end_s, after + 1, gap.before
         doubt = f"fell silent while {meanwhile}" if meanwhile else self._describe(name, gap)
-        return Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
+        found = Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
+        return replace(found, has_blocked_users=self._were_blocked(gap))
 
     def was_late(self, first_s: float, last_s: float) -> bool:
         """Whether the load generator itself stood still for much of this period."""
@@ -132,9 +134,11 @@ class Demand:
                 is_new = not any(latency.outcomes(other, gap.after - _RECENT_S, gap.after)[1:3])
                 if is_new and not ok and sum(failed) >= MIN_FAILURES:
                     return f"{other} began to fail"
-        blocked_s = latency.evidence.longest_blocked_s
-        is_blocked = blocked_s >= RELAPSE_S and abs(self._end_s - blocked_s - gap.after) <= RELAPSE_S + 1
-        return "users were blocked in their client" if gap.is_final and is_blocked else ""
+        return "users were blocked in their client" if self._were_blocked(gap) else ""
+
+    def _were_blocked(self, gap: Gap) -> bool:
+        blocked_s = self._latency.evidence.longest_blocked_s
+        return gap.is_final and blocked_s >= RELAPSE_S and abs(self._end_s - blocked_s - gap.after) <= RELAPSE_S + 1
 
     def _load_paused(self, gap: Gap) -> bool:
         """Whether workers were missing or stood still, or the schedule asked for less than half as much as before."""

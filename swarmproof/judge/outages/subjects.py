@@ -75,6 +75,13 @@ class Requests:
         return {name: members for name, members in pools.items() if len(members) > 1 and len(self.subjects) > 1}
 
 
+def in_words(subject: str) -> str:
+    """Return how a sentence calls a request name, or several that are examined together."""
+    if subject.endswith(RARE_NAMES):
+        return f"the group of rare {subject.removesuffix(RARE_NAMES)}requests"
+    return "the service" if subject == ALL_NAMES else subject
+
+
 def _is_setup(latency: LatencyStore, name: str) -> bool:
     """Whether a row occurs only when a connection opens: a request of `on_connect`, a greeting or a snapshot."""
     if (role := latency.evidence.role_of(name)) is not Role.PUSH:

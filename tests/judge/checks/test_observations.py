@@ -154,3 +154,11 @@ def test_a_fault_does_not_explain_a_name_that_never_works(tmp_path):
             recorder.record("GET /pay", at_ns, at_ns, at_ns + 1000, FAILED)
     run = a_run(tmp_path, recorder, is_faulty=True, load={"start_ns": NOW, "end_ns": NOW + 10 * S})
     assert ("GET /pay", "noted") in [(one["subject"], one["effect"]) for one in judge(run).to_json()["observations"]]
+
+
+@pytest.mark.parametrize(("from_s", "to_s", "shown_s"), [(6, 35, 25), (6, 9, 9), (30, 35, 30)])
+def test_the_absence_of_a_pod_is_shown_until_the_load_ends(tmp_path, from_s, to_s, shown_s):
+    run = a_run(tmp_path, answered(), load={"start_ns": NOW, "end_ns": NOW + 25 * S})
+    append_observation(run, Observation("removed pod", "db", "db is gone", NOW + from_s * S, NOW + to_s * S))
+    (ruling,) = judge(run).check("services").rulings
+    assert (ruling.effect, ruling.from_s, ruling.to_s) == ("unknown", from_s, shown_s)

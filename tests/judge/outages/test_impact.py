@@ -140,6 +140,33 @@ def test_users_that_hang_in_a_client_of_their_own_show_no_recovery(from_s: float
     assert checked(case).verdict == UNKNOWN
 
 
+@pytest.mark.parametrize(("until_s", "verdict"), [(10, MISSED), (25, UNKNOWN)])
+def test_a_blocked_user_misses_a_limit_on_max_only_if_its_requests_ceased(until_s: float, verdict: str) -> None:
+    load = Load(0, times=()).send("grpc order", 20, until_s=until_s)
+    load.facts["thresholds"] = {"max": "< 2s"}
+    case = load.case()
+    case.latency.evidence.add_blocked("shop.py:9", 5, 14)
+    assert thresholds.check(case).verdict == verdict
+    assert ["timeout" in ruling.next_step for ruling in checked(case).rulings] == [True] * (verdict == MISSED)
+
+
+@pytest.mark.parametrize(("from_s", "verdict"), [(58.7, VALID), (55, UNKNOWN)])
+def test_a_last_wait_like_an_earlier_one_that_succeeded_is_no_open_outage(from_s: float, verdict: str) -> None:
+    def takes(at_s: float) -> float:
+        return 99 if at_s > from_s else 51.6 - at_s if 50 < at_s < 51.5 else 0.005
+
+    assert checked(Load(0, 60, ()).send("GET /", 20, takes=takes).case()).verdict == verdict
+
+
+def test_the_reason_counts_all_names_that_stay_down() -> None:
+    load = Load(0, 60).send("GET /", 5).send("GET /busy", 5, between(5, 99))
+    for letter in "abcdefgh":
+        load.send(f"GET /{letter}", 0.05, between(5, 99))
+    check = liveness.check(load.case())
+    assert check.verdict == INVALID
+    assert check.reason.startswith("GET /a, GET /b, GET /busy and 6 more did not recover")
+
+
 def test_a_later_restart_does_not_excuse_a_missed_deadline() -> None:
     assert liveness.check(Load(0, 30, [(5, 6), (20, 21)]).send("GET /", 20, between(5, 21)).case()).verdict == INVALID
     assert liveness.check(Load(0, 30, [(5, 20), (6, 7)]).send("GET /", 20, between(5, 21)).case()).verdict == VALID

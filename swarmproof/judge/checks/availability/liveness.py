@@ -27,6 +27,7 @@ from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
+from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -89,7 +90,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         verdict, reason = _verdict_on_names(case, decisive)
     elif unrecovered:
         names = sorted({found.subject for found in unrecovered})
-        verdict, reason = VALID, f"{name_some(names)} did not recover, which is tolerated"
+        verdict, reason = VALID, f"{_named(names)} did not recover, which is tolerated"
     elif working:
         if shortage := case.outages.closing.shortage:
             observations.append(Observation(UNPROVEN_RECOVERY, "", _undecided(case, shortage)))
@@ -140,7 +141,7 @@ def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], 
     if untimed:
         yield f"recovery of {name_some(untimed)}: no success after the fault has a response time"
     if rare := _too_rare(case):
-        yield f"recovery of {name_some(rare)}: too rare after the fault, or not requested again"
+        yield f"recovery of {_named(rare)}: too rare after the fault, or not requested again"
     if outages and healed_s >= latency.span().end_s:
         yield "requests after the last heal: the load ended first"
     elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < healed_s:
@@ -212,22 +213,49 @@ def _verdict_on_names(case: Case, names: set[str]) -> tuple[str, str]:
     _, impact, worst = max(found, key=severity)
     why = outages_module.why_unrecovered(case, impact, worst)
     alike = {name for name, cause, outage in found if outages_module.why_unrecovered(case, cause, outage) == why}
-    reason = sentence = f"{name_some(sorted(alike))} {why.sentence}"
+    sentence = f"{_named(sorted(alike))} {why.sentence}"
+    if worst.state is State.FAILS and not worst.is_late:
+        convicted = {name for name, _, outage in found if outage.state is State.FAILS and not outage.is_late}
+        down = convicted | set(_only_failing(case, impact))
+        if down != alike or (worst.reason and len(down) > 1):
+            sentence = _describe_together(case, impact, sorted(down))
+    reason = sentence
     if (probe_s := impact.fault.figures.get("probe_ack_s")) is not None:
         reason += f" (the supervisor's probe write succeeded after {probe_s:.1f} s)"
     return INVALID if worst.state is State.FAILS else UNKNOWN, Advised(sentence, why.next_step, in_full=reason)
 
 
+def _only_failing(case: Case, impact: Impact) -> Iterator[str]:
+    """Yield the names that only failed after the deadline. Alone, a rare one would prove nothing."""
+    requests = case.outages.requests
+    for name in requests.subjects.keys() & requests.working(impact.first):
+        outcomes = requests.latency.outcomes(name, int(impact.deadline_s))
+        if outcomes[FAILED] and not outcomes[OK] and not requests.expects_no_recovery(name):
+            yield name
+
+
+def _describe_together(case: Case, impact: Impact, names: Sequence[str]) -> str:
+    requests = case.outages.requests
+    members = {member for name in names for member in requests.subjects.get(name, [name])}
+    late = requests.timeline(sorted(members)).between(impact.deadline_s, impact.next_s)
+    counted = f": {late.failed} of their {plural(sum(late), 'request')} after the deadline failed"
+    return f"{_named(names)} did not recover{counted if late.failed else ''}"
+
+
+def _named(subjects: Sequence[str]) -> str:
+    return name_some([in_words(subject) for subject in subjects])
+
+
 def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
     if unrecovered := impacts[-1].unrecovered:
-        return f"{name_some(unrecovered)} had not recovered when the load ended"
+        return f"{_named(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])
     if not worst["outage_s"]:
         if impacts[-1].is_observed and any(impact.is_untested for impact in impacts):
             return "outage not measured: no request ended during a fault"
         return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
     at_least_s = max(row.get("outage_at_least_s", 0) for row in requests)
-    return f"longest outage {length_text(at_least_s, worst['outage_s'])} ({worst['name']})"
+    return f"longest outage {length_text(at_least_s, worst['outage_s'])} ({in_words(worst['name'])})"
 
 
 def check_writes(case: Case, bound_s: float) -> Check | None:

@@ -27,6 +27,7 @@ from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLO
 from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
+from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import ABORTED, BY_HAND
@@ -43,6 +44,11 @@ _UNRECOVERED: Final = {
 }
 DECISIVE: Final = frozenset({*_UNRECOVERED.values(), LATE_RECOVERY})
 
+#: However long a silence lasts, it convicts nobody.
+_REPORT_FAILURES: Final = (
+    "see in the server's log why it stopped answering; "
+    "for a verdict, give the client a timeout and report its errors as failures of that request"
+)
 _TIMEOUTS: Final = "timeout=, or a FastHttpUser's network_timeout and connection_timeout"
 
 
@@ -56,7 +62,7 @@ def of_impacts(case: Case) -> Iterator[Observation]:
                 kind = _UNRECOVERED[outage.state is State.FAILS, outage.has_resumed]
                 why = why_unrecovered(case, impact, outage)
                 found = Observation(
-                    kind, name, f"{name} {why.sentence}", _ns(begin_s), _ns(end_s), next_step=why.next_step
+                    kind, name, f"{in_words(name)} {why.sentence}", _ns(begin_s), _ns(end_s), next_step=why.next_step
                 )
                 # `overload` tolerates a late recovery only of a name that had worked in between.
                 is_late = outage.is_late and not Accounting(case).explanation(found)
@@ -65,7 +71,9 @@ def of_impacts(case: Case) -> Iterator[Observation]:
                 # It recovered in time, although the next success may have come after the deadline.
                 end_s = min(end_s, impact.deadline_s - 1e-3)
                 begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
-                yield Observation(OUTAGE, name, f"{name} had an outage", _ns(begin_s), _ns(end_s), len(outage.periods))
+                yield Observation(
+                    OUTAGE, name, f"{in_words(name)} had an outage", _ns(begin_s), _ns(end_s), len(outage.periods)
+                )
 
 
 def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
@@ -157,6 +165,8 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
                 if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
                     continue
                 text = Advised(text, f"if that is expected, add --tolerate 'failures{{{name}}}'")
+            elif kind == OPEN_OUTAGE:
+                text = Advised(text, _REPORT_FAILURES, in_full=text)
         elif incident.symptom == IDLE:
             text = Advised(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
         elif cause := _script_cause(case, incident):
@@ -173,13 +183,14 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
 
 
 def _describe(incident: Incident) -> str:
+    name = in_words(incident.name)
     if incident.is_doubtful or incident.is_suspicion:
-        return f"{incident.name} {incident.doubt or incident.symptom}"
+        return f"{name} {incident.doubt or incident.symptom}"
     if incident.symptom == IDLE:
-        return f"a stream of {incident.name} was stalled or idle until the load ended"
+        return f"a stream of {name} was stalled or idle until the load ended"
     if incident.has_ended:
-        return f"{incident.name} had an outage: it {incident.symptom}"
-    return f"{incident.name} had worked, then {incident.symptom}, and had not recovered when the load ended"
+        return f"{name} had an outage: it {incident.symptom}"
+    return f"{name} had worked, then {incident.symptom}, and had not recovered when the load ended"
 
 
 def _script_cause(case: Case, incident: Incident) -> ScriptCause | None:
@@ -228,7 +239,7 @@ def summary(incidents: Sequence[Incident]) -> str:
         return f"{_describe(worst)} (up to {worst.length_s:.0f} s)"
     names = len({one.name for one in incidents if not one.is_doubtful})
     others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
-    return f"longest unplanned outage {length_text(worst.at_least_s, worst.length_s)} ({worst.name}{others})"
+    return f"longest unplanned outage {length_text(worst.at_least_s, worst.length_s)} ({in_words(worst.name)}{others})"
 
 
 class Recovery(NamedTuple):
@@ -251,7 +262,7 @@ def recovery_of(case: Case) -> Recovery:
     least_s = max([0.0, *(impact.recovery_at_least_s for impact in impacts), *(one.at_least_s for one in outages)])
     unrecovered = [name for impact in impacts for name in impact.unrecovered]
     if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
-        return Recovery(None, f": {unrecovered[0]} had not recovered when the load ended", least_s)
+        return Recovery(None, f": {in_words(unrecovered[0])} had not recovered when the load ended", least_s)
     # If nobody asked during a fault, the first response after it still bounds the recovery.
     bounds_s = (impact.resumed_s - impact.begin_s if impact.is_untested else impact.recovery_s for impact in impacts)
     planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)

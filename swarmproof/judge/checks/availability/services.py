@@ -115,6 +115,8 @@ def _with_deadline(
     from_ns, load_end_ns = observation.from_ns, case.info.load.end_ns
     if from_ns is None or load_end_ns is None or accounting.explanation(observation):
         return observation
+    if observation.kind == REMOVED_POD:
+        return replace(observation, text=f"something outside the plan interfered: {observation.text}")
     if observation.kind in _WITHOUT_DEADLINE:
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)

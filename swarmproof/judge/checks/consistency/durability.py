@@ -94,7 +94,9 @@ def _gaps(case: Case, written: Ints, missing: list[int], uncovered: int) -> Iter
         why = f"{read_back.late_leaders}; the final reads" if read_back.late_leaders else late
         writes = plural(int(history.is_acknowledged_write.sum()), "acknowledged write")
         lacking = grouped(sum(len(rows) for rows, _ in absent.values()))
-        yield f"{why} lack {lacking} of {writes}: the result is inconclusive"
+        text = f"{why} lack {lacking} of {writes}: the result is inconclusive"
+        step = f"see in the logs of {name_some(read_back.late)} why replication lags or has stopped"
+        yield Advised(text, "" if read_back.late_leaders else step, in_full=text)
     if not len(final_reads(history)):
         yield "there was no final read, so the writes were not verified"
     if read_back.why_incomplete:

@@ -133,9 +133,20 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     text = limit.show(measured, whole) + remarks
     if not limit.holds(measured):
         return Result(measured, False, text)
+    if (blocked_s := _unreported_wait_s(case, samples)) > measured and not limit.holds(blocked_s):
+        return Result(blocked_s, False, f"{limit.show(blocked_s, whole)} (a user was still waiting in its client)")
     if why := names.why_merged(name) or why_undecided(case, limit) or why_values_are_missing(samples):
         return Result.unknown(limit, why, measured)
     return Result(measured, True, text, why_weak(samples, whole), outnumbered_waits(case, samples))
+
+
+def _unreported_wait_s(case: "Case", samples: Samples) -> float:
+    """For `max`: how long users were blocked, if their requests ceased then. Other waits may be for a push."""
+    limit, blocked_s = samples.limit, case.latency.evidence.longest_blocked_s if case.latency else 0.0
+    if not blocked_s or limit.metric != "max" or limit.phase or samples.info:
+        return 0.0
+    silent = {incident.name for incident in case.outages.incidents if incident.has_blocked_users}
+    return blocked_s if silent and (not samples.request or silent == {samples.request}) else 0.0
 
 
 def _measure(faults: Sequence[FaultRecord], samples: Samples) -> float | None:
