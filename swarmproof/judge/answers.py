@@ -8,7 +8,7 @@ from typing import Any, Final
 from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.kinds import DEATHS, NOTHING_EXAMINED, SYMPTOMS, TOLERATED, default_next_step
-from swarmproof.judge.observations.rules import RULES
+from swarmproof.judge.observations.rules import GENERATOR_TROUBLE, LAG, RULES
 from swarmproof.judge.questions import (
     DATA,
     FAILING,
@@ -111,8 +111,7 @@ def decide(findings: Iterable[Finding]) -> Decision:
         found += _completed([Finding(TEST, NOTHING_EXAMINED, "", UNKNOWN, "there is nothing to check")])
     found.sort(key=_importance)
     verdict = next(finding.effect for finding in found if finding.effect in (INVALID, UNKNOWN, VALID))
-    is_sound = not any(finding.question == TEST and finding.effect in FAILING for finding in found)
-    answers = {question: _answer(question, found, is_sound=is_sound) for question in Question}
+    answers = {question: _answer(question, found) for question in Question}
     return Decision(verdict, _EXIT_CODES.get(found[0].effect, EXIT_VALID), answers, _by_cause(found))
 
 
@@ -135,7 +134,7 @@ def _importance(finding: Finding) -> tuple[int, bool, int]:
     return finding.rank, False, _ORDER.index(finding.question)
 
 
-def _answer(question: Question, findings: Sequence[Finding], *, is_sound: bool) -> Answer:
+def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
     about = tuple(finding for finding in findings if finding.question == question)
     if about and about[0].effect in FAILING:
         is_open = about[0].effect == UNKNOWN and question != TEST
@@ -146,9 +145,15 @@ def _answer(question: Question, findings: Sequence[Finding], *, is_sound: bool) 
         why = "no recovery from a fault was checked" if has_faults else _NOT_ASKED[question]
         tolerated = (finding.sentence for finding in about if finding.kind == TOLERATED)
         return Answer(question, Value.NOT_ASKED, next(tolerated, why), about)
-    if not is_sound:
+    if any(_undermines(finding, question) for finding in findings):
         return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test was not sound", about)
     return Answer(question, Value.YES, passed.sentence, about)
+
+
+def _undermines(finding: Finding, question: Question) -> bool:
+    """An unsound test leaves every pass open, except that lag changes no count of writes."""
+    is_harmless = question == DATA and (finding.kind, finding.subject) == (GENERATOR_TROUBLE, LAG)
+    return finding.question == TEST and finding.effect in FAILING and not is_harmless
 
 
 def _by_cause(findings: Sequence[Finding]) -> tuple[Finding, ...]:

@@ -117,7 +117,7 @@ DEFAULT_KIND: Final = Kind(REPLIES, _EXAMPLE, "see with --details what the check
 _UNANSWERED: Final = frozenset({UNREAD_DATA, "protocol", "durability", "queue", "set", "counter", DUPLICATES})
 _OF_FAILURES: Final = _UNANSWERED | (
     {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
-    | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE}
+    | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE, load.ABORTED_LOAD}
 )
 _UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY, rules.LATE_RECOVERY})
@@ -143,8 +143,9 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
     services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},
     **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
-    **dict.fromkeys((load.FAILED_ASSERT, load.SCRIPT_EXCEPTION), frozenset({"protocol"})),
-    "protocol": frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
+    **dict.fromkeys((load.FAILED_ASSERT, load.SCRIPT_EXCEPTION), frozenset({"protocol", load.ABORTED_LOAD})),
+    "protocol": frozenset({load.ABORTED_LOAD, rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
+    load.ABORTED_LOAD: frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     services.UNREPLACED_CHILD: frozenset({services.CRASHED_CHILD}),
     STALLED_LEDGER: frozenset({UNTESTED_INVARIANTS}),
     HARNESS_ERROR: frozenset({NOTHING_EXAMINED}),

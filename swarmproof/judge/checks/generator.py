@@ -8,6 +8,7 @@ from swarmproof.judge.checks.load_observations import observations_of_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.observations.rules import (
     GENERATOR_TROUBLE,
+    LAG,
     LOST_WORKER,
     RETURNED_WORKER,
     SURPLUS_ARRIVALS,
@@ -35,7 +36,8 @@ MAX_THROTTLED_SHARE = 0.03
 #: Tasks that never started are in no percentile. At the end, those of this many seconds may still be waiting, or two.
 _MAX_BACKLOG_S = 0.5
 
-RELIEVE_GENERATOR = "lower the load, give the generator idle cores and more workers, or remove calls that block it"
+#: A generator that used less of a core than this was not late because of its own work.
+IDLE_CPU_SHARE = 0.25
 
 _REASONS_NAMED = 3
 _PATHS_NAMED = 10
@@ -58,9 +60,6 @@ def check(case: "Case") -> Check | None:
         troubles.append(f"the generator dropped {dropped} arrivals that it could not issue in time")
     if load.rate_counts == TASKS:
         troubles += _of_tasks(case)
-    if lag_s is not None and lag_s > MAX_HUB_LAG_S:
-        text = f"the generator itself was the bottleneck: its event loop woke up to {lag_s:.2f} s late"
-        troubles.append(Advised(text, RELIEVE_GENERATOR, in_full=text))
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         troubles.append(
             Advised(
@@ -98,9 +97,32 @@ def check(case: "Case") -> Check | None:
     reason = "the generator kept up and no worker was lost"
     if advice := load.generator_advice:
         reason = f"no arrival was dropped and no worker lost, but {advice}"
-    observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *found)
+    # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
+    observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *_lag(load), *found)
     result = Check(NAME, VALID, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
     return weigh(result, rulings=Accounting(case).rule_on(observations))
+
+
+def was_held_up(load: LoadInfo) -> bool:
+    """Whether the generator used too little CPU to have caused its own lag."""
+    is_throttled = (load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE
+    return load.generator_cpu_share is not None and load.generator_cpu_share < IDLE_CPU_SHARE and not is_throttled
+
+
+def remedy_for_lag(load: LoadInfo) -> str:
+    if was_held_up(load):
+        return "run on a machine with idle cores, or remove calls that block the event loop"
+    return "lower the load, give the generator idle cores and more workers, or remove calls that block it"
+
+
+def _lag(load: LoadInfo) -> Iterator[Observation]:
+    if (lag_s := load.hub_lag_p99_s or 0.0) > MAX_HUB_LAG_S:
+        why = f"its event loop woke up to {lag_s:.2f} s late"
+        if was_held_up(load):
+            used = f"it used only {load.generator_cpu_share:.0%} of a core"
+            why = f"a busy machine or a blocking call delayed it by up to {lag_s:.2f} s ({used})"
+        text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
+        yield Observation(GENERATOR_TROUBLE, LAG, Advised(text, remedy_for_lag(load), in_full=text))
 
 
 def _some(paths: Sequence[str]) -> str:

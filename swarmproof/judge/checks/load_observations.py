@@ -4,11 +4,13 @@ import contextlib
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.verdict import plural
+from swarmproof.records.measurements.evidence import QUITS
 from swarmproof.records.rates import parse_stages
-from swarmproof.records.run.load_kinds import BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
+from swarmproof.records.run.load_kinds import ABORTED_LOAD, BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import BY_HAND, SCRIPT
 
@@ -22,7 +24,9 @@ _ENDED_BY: Final = {BY_HAND: "the run was stopped by hand", SCRIPT: "the script 
 
 def observations_of_load(case: "Case") -> Iterator[Observation]:
     """Derive them from run.json and the evidence of the load processes."""
-    if text := _early_end(case) or _cut_stages(case):
+    if text := _abort(case):
+        yield Observation(ABORTED_LOAD, "", text)
+    elif text := _early_end(case) or _cut_stages(case):
         yield Observation(EARLY_END, "", text)
     for feed in case.info.load.used_up_feeds:
         yield Observation(EARLY_END, feed.file, f"{feed.file} ran out after {plural(feed.rows, 'row')}")
@@ -32,6 +36,20 @@ def observations_of_load(case: "Case") -> Iterator[Observation]:
         span = case.latency.span()
         if period_s >= (span.end_s - span.begin_s) / 2:
             yield Observation(UNTIMED_EVENTS, "", describe_unconfirmed(period_s))
+
+
+def _abort(case: "Case") -> str:
+    """Describe how the script gave up, if it did."""
+    from swarmproof.judge.checks.aborts import error_before_end  # Locust's processes must not import the histories
+
+    load, is_by_hand = case.info.load, case.info.interrupted or case.info.ending.cause == BY_HAND
+    end = "" if is_by_hand else _early_end(case)
+    if not end and case.latency is not None and (quits := case.latency.evidence.activity[QUITS]):
+        # There is no run time, as with a load shape, or other workers went on.
+        ran_s = case.seconds(min(quits) * NS_PER_S) + 1
+        if not load.run_time_s or ran_s < load.run_time_s - _EARLY_BY_S:
+            end = f"the script quit after {max(ran_s, 1):.0f} s"
+    return f"{end}, right after {error}" if end and (error := error_before_end(case)) else ""
 
 
 def _cut_stages(case: "Case") -> str:

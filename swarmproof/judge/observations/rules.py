@@ -35,6 +35,9 @@ RETURNED_WORKER: Final = "returned worker"
 GENERATOR_TROUBLE: Final = "generator trouble"
 SURPLUS_ARRIVALS: Final = "surplus arrivals"
 
+#: The subject of generator trouble that distorts only times.
+LAG: Final = "event loop lag"
+
 #: The tolerance for load that is meant to exceed the system's capacity.
 OVERLOAD: Final = "overload"
 
@@ -313,6 +316,13 @@ RULES: Final[dict[str, Rule]] = {
         NOTED,
         False,
         ("early-end",),
+    ),
+    load.ABORTED_LOAD: Rule(
+        TEST,
+        "The script or its users ended the load right after an error",
+        UNKNOWN,
+        tolerances=("early-end",),
+        next_step="fix the cause of that error, or add --tolerate early-end if the script had done its work",
     ),
     load.STATISTICS_RESET: Rule(TEST, "Locust's statistics were reset, and cover less than the result", NOTED),
     load.BLOCKED_USERS: Rule(

@@ -37,6 +37,9 @@ USERS_STARTED: Final = "users started"
 USERS_ENDED: Final = "users ended"
 #: Those that an exception ended.
 USERS_DIED: Final = "users died"
+#: How often a user asked to end the load, and how many processes completed their `--iterations`.
+QUITS: Final = "quits"
+ITERATIONS_DONE: Final = "iterations done"
 CONNECTS: Final = "connects"
 #: Those of them that only gave a datagram socket its address.
 DATAGRAM_CONNECTS: Final = "datagram connects"
@@ -52,7 +55,7 @@ _OF_TASKS: Final = (TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US, LAT
 USERS_QUIET: Final = "users quiet"
 USERS_ASLEEP: Final = "users asleep"
 _OF_USERS: Final = (USERS_STARTED, USERS_ENDED, USERS_DIED, USERS_QUIET, USERS_ASLEEP)
-_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, CONNECTS, DATAGRAM_CONNECTS)
+_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, CONNECTS, DATAGRAM_CONNECTS, QUITS, ITERATIONS_DONE)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
@@ -156,6 +159,8 @@ class Evidence:
         self.waits_of_script: set[str] = set()
         #: The last monotonic second in which a user was seen running; known when the test stops.
         self.users_until_s: int | None = None
+        #: Monotonic second -> the first error that the script logged in it, or was handling when it quit.
+        self.script_errors: dict[int, str] = {}
         #: Address -> how often the users connected, or sent a datagram, to it.
         self.destinations: Counter[str] = Counter()
         #: The addresses that acknowledged a ledger's write, separated by spaces -> how many writes.
@@ -238,6 +243,10 @@ class Evidence:
         if count > 0:
             self.activity[key][time.monotonic_ns() // NS_PER_S] += count
 
+    def note_script_error(self, message: str) -> None:
+        if (second := time.monotonic_ns() // NS_PER_S) not in self.script_errors:
+            self.script_errors[second] = redact(message).strip().partition("\n")[0][:TEXT_KEPT]
+
     def add_idle(self, why: str) -> None:
         """A user that cannot run."""
         why = redact(why)
@@ -308,6 +317,8 @@ class Evidence:
             taken["streams"] = streams
         if self.last_writes:
             taken["last_writes"], self.last_writes = self.last_writes, {}
+        if self.script_errors:
+            taken["script_errors"], self.script_errors = self.script_errors, {}
         if self.blocked:
             taken["blocked"], self.blocked = self.blocked, {}
         if self.users_until_s is not None:
@@ -354,6 +365,8 @@ class Evidence:
             self.add_blocked(str(where), int(count), float(longest_s))
         for ledger, second in _counts(taken.get("last_writes", {})).items():
             self.last_writes[ledger] = max(self.last_writes.get(ledger, 0), second + shift_s)
+        for second, message in taken.get("script_errors", {}).items():
+            self.script_errors.setdefault(int(second) + shift_s, redact(str(message)))
         if "users_until_s" in taken:
             self.users_until_s = max(self.users_until_s or 0, int(taken["users_until_s"]) + shift_s)
 

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from swarmproof.judge.checks.generator import was_held_up
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import CrossCheck, LoadInfo, Unanswered
 from swarmproof.report.json_values import mapping
@@ -61,7 +62,8 @@ def busy_seconds_text(load: LoadInfo) -> str:
         named = ", ".join(f"{max(0, second - start_ns // 1_000_000_000)} s" for second in lagged[:_SECONDS_NAMED])
         which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
     whose = "that second" if len(lagged) == 1 else "those seconds"
-    return f"the generator was overloaded for {some(len(lagged), 'second')}{which}: latencies in {whose} are unreliable"
+    state = "held up" if was_held_up(load) else "overloaded"
+    return f"the generator was {state} for {some(len(lagged), 'second')}{which}: latencies in {whose} are unreliable"
 
 
 def arrivals_text(load: dict[str, Any]) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.judge.answers import Decision, Finding, Value
-from swarmproof.judge.checks.generator import RELIEVE_GENERATOR
+from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
 from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
 from swarmproof.judge.questions import DATA
@@ -23,7 +23,7 @@ def suggestion(contents: Contents, decision: Decision) -> str:
     if dead_users(contents):
         return "handle failed requests in on_start, so that all users keep running"
     if was_often_overloaded(contents):
-        return f"for reliable response times, {RELIEVE_GENERATOR}"
+        return f"for reliable response times, {remedy_for_lag(contents.info.load)}"
     return "; ".join([_for_failures(contents), *_unasked(contents, decision)])
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import logging
 import os
 import signal
 import socket
@@ -187,6 +188,19 @@ class Ending(Rounds, locust.HttpUser):
             endings: dict[str, Any] = {"quit": self.environment.runner.quit, "exit": sys.exit, "stop": stop_user}
             endings["ctrl-c"] = lambda: os.kill(os.getpid(), signal.SIGINT)
             endings.get(CASE, str)()
+
+
+class GivingUp(Rounds, locust.HttpUser):
+    def work(self) -> None:
+        self.client.get("/")
+        if self.rounds == ROUNDS:
+            sign, ending = os.environ["ABORT"].split()
+            try:
+                raise ConnectionRefusedError if sign == "handled" else StopIteration
+            except (OSError, StopIteration):
+                logging.getLogger("script").log(logging.ERROR if sign == "logged" else logging.INFO, "stopping")
+                endings: dict[str, Any] = {"quit": self.environment.runner.quit, "exit": sys.exit, "stop": stop_user}
+                endings[ending]()
 
 
 class Fed(locust.HttpUser):

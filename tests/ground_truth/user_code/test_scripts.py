@@ -203,6 +203,23 @@ def test_an_early_end_is_noted(run: Runs, case: str, seconds: int, expected: dic
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize(
+    ("abort", "case", "options", "code"),
+    [
+        ("logged quit", "", ("--processes", "1"), 2),
+        ("logged quit", "shape", (), 2),
+        ("logged stop", "", (), 2),
+        ("handled exit", "", (), 2),
+        ("finished quit", "", (), 0),
+    ],
+)
+def test_a_script_that_gives_up_does_not_pass(run: Runs, monkeypatch, *, abort, case, options, code) -> None:
+    monkeypatch.setenv("ABORT", abort)
+    result = run(case, *options, "GivingUp", seconds=7)
+    assert (("aborted load", "", "unknown") in observed(result), exit_code(result)) == (bool(code), code), result.log
+
+
+@pytest.mark.extended
 def test_a_feed_that_runs_out_is_noted(run: Runs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (feed := tmp_path / "rows.csv").write_text("name\n" + "Ann\n" * ROUNDS)
     monkeypatch.setenv("FEED", str(feed))

@@ -13,7 +13,7 @@ from swarmproof.records.measurements.evidence import Evidence, Place
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
 from swarmproof.records.measurements.violations import ViolationLog
 from swarmproof.records.run_directory import RunDirectory
-from tests.judge.synthetic import S, fault, write_run
+from tests.judge.synthetic import S, fault, simulate, write_run
 
 NOW = time.monotonic_ns() // S * S  # a fault must take effect in the second in which it is requested
 
@@ -161,3 +161,11 @@ def test_connecting_can_be_what_a_script_of_others_measures(tmp_path: Path) -> N
     evidence.heard.add("tcp connect")
     check = judge(a_run(tmp_path, answered("tcp connect"), evidence)).check("protocol")
     assert (check.verdict, check.evidence["accepted_by_others"]) == ("valid", 20)
+
+
+@pytest.mark.parametrize(("cpu_share", "dropped", "data"), [(0.04, 0, "yes"), (0.95, 0, "yes"), (0.04, 3, "unknown")])
+def test_lag_alone_leaves_the_count_of_writes_standing(tmp_path: Path, cpu_share, dropped, data) -> None:
+    load = {"hub_lag_p99_s": 0.45, "generator_cpu_share": cpu_share, "dropped": dropped}
+    verdict = judge(write_run(tmp_path, simulate(seconds=0.3, kills_s=(), unknown=0), facts={"load": load}))
+    assert (verdict.exit_code, verdict.to_json()["answers"]["data"]["value"]) == (2, data)
+    assert ("workers" in verdict.check("generator").rulings[-1].next_step) == (cpu_share > 0.9)

@@ -16,6 +16,7 @@ import gevent
 from locust.runners import WorkerRunner
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
+from swarmproof.load.fleet.recording.script_endings import note_quit
 from swarmproof.load.fleet.recording.script_exceptions import is_ours
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.listeners import after_listeners, listener_frame
@@ -81,6 +82,7 @@ class ScriptExit:
         if is_ending:
             self._is_stopping = True
         elif not self._is_stopping:
+            note_quit(error.__context__)
             self._quit()
         return True
 

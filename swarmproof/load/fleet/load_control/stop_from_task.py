@@ -4,6 +4,7 @@ Locust kills the calling user at its next wait. That would be in the middle of t
 written, so the shutdown gets a greenlet of its own.
 """
 
+import sys
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
@@ -12,6 +13,7 @@ import gevent
 from gevent.lock import Semaphore
 from locust.runners import STATE_CLEANUP
 
+from swarmproof.load.fleet.recording.script_endings import note_quit
 from swarmproof.load.locust_adapter.runners import wrap_shutdown
 from swarmproof.records.tracking.lineage import lineage
 
@@ -33,6 +35,7 @@ class StopFromTask:
         if current is self._stopping or not any(greenlet in users for greenlet in lineage(current)):
             method()
             return
+        note_quit(sys.exception())
         shutdown = gevent.spawn(self._run, method)
         if current in users:
             users.killone(current, block=False)  # or `--stop-timeout` would wait for it

@@ -25,6 +25,7 @@ from swarmproof.load.fleet.recording.blocked_users import BlockedUsers
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
 from swarmproof.load.fleet.recording.other_clients import note_ignored_http2, record_all_requests
 from swarmproof.load.fleet.recording.pending_checks import PendingChecks
+from swarmproof.load.fleet.recording.script_endings import note_iterations, watch_logged_errors
 from swarmproof.load.fleet.recording.script_exceptions import watch_user_code
 from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
@@ -66,6 +67,7 @@ class RunExtension:
             self._observes_users = True
             record_all_requests(self.environment)
             watch_user_code(self.environment)
+            watch_logged_errors()
             background_errors.watch()
             background_errors.on_exit = script_exit.defer
 
@@ -142,6 +144,7 @@ class RunExtension:
             self._inspector.kill(block=False)
             self._inspector = None
             at_once(self._blocked.inspect())
+            note_iterations(self.environment.runner)
             recorder.evidence.users_until_s = self._blocked.users_seen_ns // 1_000_000_000
 
     def _on_test_stop(self, **_: Any) -> None:

@@ -12,7 +12,7 @@ import gevent
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
-from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE
+from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE, remedy_for_lag, was_held_up
 from swarmproof.load.fleet.recording.throttling import throttled_s
 from swarmproof.load.fleet.startup.jobs import POD_VARIABLE
 from swarmproof.records.clock import read_clock, shift_ns
@@ -178,6 +178,9 @@ class Health:
             limits.append(f"was stopped by its pod's CPU limit for {self.throttled_share():.0%} of the time")
         if not limits:
             return ""
+        load = LoadInfo(generator_cpu_share=self.cpu_share(), generator_throttled_share=self.throttled_share())
+        if was_held_up(load):
+            return f"the load generator {limits[0]}, although it used little CPU: {remedy_for_lag(load)}"
         return (
             f"the load generator is at its limit: a process {' and '.join(limits)}; "
             "the measured latencies include its own delays, so spread the users over more workers or lower the load"

@@ -1,0 +1,50 @@
+"""Records what tells a script that gave up from one that had finished: when it quit, and the errors that it knew of."""
+
+import contextlib
+import functools
+import logging
+import queue
+from typing import Any, Final
+
+from swarmproof.load.fleet.recording.script_source import is_script_file
+from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
+from swarmproof.records.recorder import recorder
+
+#: How iterators, lists and queues say that the test data is used up.
+_EXHAUSTED: Final = (StopIteration, LookupError, queue.Empty)
+
+
+def note_quit(handled: BaseException | None) -> None:
+    """The script asks to end the load, while it handles this exception."""
+    if _is_loading():
+        recorder.evidence.count_activity(QUITS, 1)
+        if isinstance(handled, Exception) and not isinstance(handled, (*_EXHAUSTED, *ENDINGS)):
+            recorder.evidence.note_script_error(f"{type(handled).__name__}: {handled}")
+
+
+def note_iterations(runner: Any) -> None:
+    """Note whether the `--iterations` of locust-plugins have all run."""
+    if getattr(runner, "iteration_target_reached", False):
+        recorder.evidence.count_activity(ITERATIONS_DONE, 1)
+
+
+@functools.cache
+def watch_logged_errors() -> None:
+    """A handler would miss loggers that do not propagate, and disable the script's `basicConfig`."""
+    make_record = logging.getLogRecordFactory()
+
+    def make_and_note(*arguments: Any, **named: Any) -> logging.LogRecord:
+        record = make_record(*arguments, **named)
+        if (record.levelno or 0) >= logging.ERROR and _is_loading() and is_script_file(record.pathname):
+            message = record.levelname
+            with contextlib.suppress(Exception):  # logging reports a wrong format itself
+                message = record.getMessage()
+            recorder.evidence.note_script_error(message)
+        return record
+
+    logging.setLogRecordFactory(make_and_note)
+
+
+def _is_loading() -> bool:
+    return bool(recorder.run) and recorder.latency.stopped_ns is None
