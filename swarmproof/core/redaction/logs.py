@@ -3,11 +3,13 @@
 import codecs
 import os
 import re
+from collections.abc import Iterator
 from itertools import accumulate
 from typing import BinaryIO, Final
 
 from swarmproof.core.redaction.known import find_known
-from swarmproof.core.redaction.patterns import find_secrets, hide
+from swarmproof.core.redaction.names import is_distinctive, is_secret, may_be_secret
+from swarmproof.core.redaction.patterns import Span, find_secrets, hide
 
 #: So much is read on each side of an excerpt, to recognize a secret that its edge cuts. A private key fits.
 MARGIN_BYTES: Final = 8 * 1024
@@ -18,6 +20,10 @@ _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 # A line of a private key whose first line is out of reach.
 _KEY_LINE: Final = re.compile(r"^(?![0-9a-f]+\r?$)[A-Za-z0-9+/]{64,76}\r?$", re.MULTILINE)
 _LINE: Final = re.compile(r"[^\n]+")
+# A word and the next, as servers log the commands of a text protocol: `password hunter2`, `"AUTH" "hunter2"`.
+_ARGUMENT: Final = re.compile(r"""(?<![\w./-])([A-Za-z][\w-]*+)(?=[\\"']*+[ \t]++[\\"']*+([^\s\\"']++))""")
+# Words, paths, times, addresses, remarks in brackets, and the next field of the line.
+_PROSE: Final = re.compile(r"[A-Za-z_./-]++|[\d.:TZ+-]++[a-z]{0,2}|[(\[{<].*|[\w.]++(?:=[^=]|://).*")
 
 _are_private = False
 
@@ -59,6 +65,15 @@ def read_tail(log: BinaryIO, size_bytes: int, offset: int = 0) -> str:
 def _redact_part(before: str, part: str, after: str) -> str:
     text = before + part + after
     low, high = accumulate((len(before), len(part)))
-    secrets = [*find_secrets(text), *find_known(text), *(key.span() for key in _KEY_LINE.finditer(text))]
+    secrets = [*find_secrets(text), *find_known(text), *_find_arguments(text)]
+    secrets += [key.span() for key in _KEY_LINE.finditer(text)]
     lines = [line for start, end in secrets for line in _LINE.finditer(text, max(low, start), min(high, end))]
     return hide(part, [(line.start() - low, line.end() - low) for line in lines])
+
+
+def _find_arguments(text: str) -> Iterator[Span]:
+    """Values that follow a secret's name after only a space. Plain words stay, as in `password rejected`."""
+    for found in _ARGUMENT.finditer(text):
+        name, value = found[1], found[2].rstrip(".,:;!?)]}")
+        if may_be_secret(name) and is_secret(name, value) and is_distinctive(value) and not _PROSE.fullmatch(value):
+            yield found.span(2)

@@ -5,6 +5,7 @@ import sys
 import pytest
 
 from swarmproof import run_plan
+from swarmproof.core.redaction.logs import redact_lines
 from swarmproof.running.api.errors import RunError
 from tests.core.redaction.test_canaries import files_in, output_of
 from tests.support.leftovers import swarmproof
@@ -115,3 +116,18 @@ def test_run_plan_keeps_logs_private(folder):
         run_plan(folder / "before.toml", out=folder / "runs", private_logs=True)
     assert "an ordinary line" not in str(raised.value)
     assert showing(files_in(folder / "runs"), "an ordinary line") == {"log"}
+
+
+@pytest.mark.parametrize(
+    "line", ['command "password §"', '"AUTH" "§"', "< PASS §", "bad token § from x", r"\"password §\""]
+)
+def test_the_argument_of_a_logged_login_is_hidden(line):
+    assert redact_lines(line.replace("§", "hunter2")) == line.replace("§", "***")
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["password authentication failed", "token expired.", "POST /token HTTP/1.1", "auth user=bob7", "token (attempt 2)"],
+)
+def test_a_sentence_about_a_login_stays(line):
+    assert redact_lines(line) == line
