@@ -42,10 +42,10 @@ class _GraphQLSession(WebSocketRpcSession):
 
     def describe_close(self, closed: Closed) -> str:
         text = super().describe_close(closed)
-        if closed.code in _SUBPROTOCOL_CODES and not self.codec.ready:
-            return f"{text}: {WRONG_SUBPROTOCOL}"
         if reason := servers_words(closed.reason, ""):
             text += f": {reason}"
+        if closed.code in _SUBPROTOCOL_CODES and not self.codec.ready:
+            return f"{text}: {WRONG_SUBPROTOCOL}"
         return f"{text}; check connection_params" if closed.code == _FORBIDDEN and not self.codec.ready else text
 
 

@@ -79,7 +79,10 @@ class GraphQLCodec(MessageCodec):
                 pass
             case {"type": "connection_ack"}:
                 self.ready = not self.finished
-            case {"type": "ka" | "data" | "connection_error"}:
+            case {"type": "connection_error", **rest}:  # a legacy message, but servers of both protocols send it
+                reason = _error("", {"errors": rest.get("payload") or "no reason was given"}).message
+                self.ready, self.finished = False, f"connection_params were refused: {reason}"
+            case {"type": "ka" | "data"}:
                 self.ready, self.finished = False, WRONG_SUBPROTOCOL
             case _:
                 raise RemoteProtocolError(f"the message is not {SUBPROTOCOL}")
@@ -123,7 +126,7 @@ def _request_id(wire_id: str) -> int | str:
 def _error(wire_id: str, result: dict[str, Any]) -> ErrorReply:
     """The result has a code only if all its errors share it, so that an expected error cannot hide another."""
     errors = result["errors"] if isinstance(result["errors"], list) and result["errors"] else [result["errors"]]
-    message = str(errors[0].get("message", "") if isinstance(errors[0], dict) else errors[0])
+    message = str(errors[0].get("message", errors[0]) if isinstance(errors[0], dict) else errors[0])
     code, *others = dict.fromkeys(map(_code, errors))
     if others:
         message, code = f"{message} (and errors with other codes)", None

@@ -91,3 +91,12 @@ def test_garbage_raises_nothing_but_protocol_errors(kind, wire_id, payload):
     with contextlib.suppress(RemoteProtocolError):
         message = new_codec().decode(dump({"type": kind, "id": wire_id, "payload": payload}), True)
         assert not isinstance(message, Reply) or not payload.get("errors")
+
+
+@pytest.mark.parametrize(
+    "payload", [{"message": "Forbidden"}, "Forbidden", [{"message": "Forbidden"}], {"why": "Forbidden"}]
+)
+def test_a_refused_login_has_the_reason_of_the_server(payload):
+    codec = new_codec()
+    codec.decode(dump({"type": "connection_error", "payload": payload}), True)
+    assert (codec.ready, "Forbidden" in codec.finished) == (False, True)
