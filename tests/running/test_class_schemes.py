@@ -26,6 +26,7 @@ from tests.support.leftovers import swarmproof
         (JsonRpcUser, None, "https", "wss"),
         (JsonRpcUser, None, "tls", "tls"),
         (JsonRpcUser, "tcp://localhost:1", "http", "tcp"),
+        (JsonRpcUser, "tcp://localhost", "tcp", "tcp"),
         (JsonRpcUser, "tls://localhost:1", "tcp", "tcp"),
         (MsgpackRpcUser, None, "http", "tcp"),
         (MsgpackRpcUser, None, "ws", "ws"),
@@ -42,6 +43,22 @@ def test_the_scheme_comes_from_the_class(base, host, target, expected, is_refere
     address = f"{target}://127.0.0.1:7000"
     environment, _ = pointed(user(base, host=host), addresses=(address,), host=address if is_reference else None)
     assert environment.host == f"{expected}://127.0.0.1:7000"
+
+
+@pytest.mark.parametrize(
+    ("base", "target", "is_said"),
+    [
+        (JsonRpcUser, "tcp", True),
+        (JsonRpcUser, "ws", False),
+        (MsgpackRpcUser, "tcp", False),
+        (WebSocketMessagesUser, "tcp", False),
+    ],
+)
+@pytest.mark.parametrize("is_reference", [False, True])
+def test_an_assumed_transport_is_announced(base, target, is_said, is_reference):
+    address = f"{target}://127.0.0.1:7000"
+    _, lines = pointed(user(base), addresses=(address,), host=address if is_reference else None)
+    assert len(lines) == is_said
 
 
 def test_classes_get_different_schemes_for_the_port_of_a_container():

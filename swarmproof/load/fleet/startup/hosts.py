@@ -45,6 +45,7 @@ def point_at_targets(
     """`links`: port of a target -> that of its link. `say` gets a line for each change. Errors: UnknownPort."""
     # All are read first: a class inherits what is set on its base.
     before = {one: _address_of(one, environment.host or one.host) for one in environment.user_classes}
+    without_host = [user_class for user_class in before if not user_class.host]
     for user_class, old in before.items():
         new = _choose(user_class, old, () if environment.host else addresses, links)
         if not environment.host:
@@ -59,10 +60,22 @@ def point_at_targets(
             say(_check_port_is_known(user_class, addresses))
     if addresses and environment.host and environment.host == addresses[0]:
         _adapt_given_host(environment)
+    for user_class in without_host if addresses and not environment.host else ():
+        if _is_websocket_assumed(user_class, addresses[0]):
+            say(
+                f"{user_class.__name__} has no host, so it assumes WebSocket at {user_class.host}; if the server "
+                'speaks plain TCP, set host = "tcp://localhost" in the class'
+            )
     hosts = {user_class.host for user_class in environment.user_classes}
     if len(hosts) == 1 and not environment.host:
         (environment.host,) = hosts
         environment.parsed_options.host = environment.host
+
+
+def _is_websocket_assumed(user_class: Any, address: str) -> bool:
+    """Whether the class could also use plain TCP, and the target's address does not decide between them."""
+    is_open = address.startswith("tcp://") or "://" not in address
+    return is_open and "tcp" in getattr(user_class, "schemes", ()) and str(user_class.host).startswith("ws://")
 
 
 def _adapt_given_host(environment: Any) -> None:
