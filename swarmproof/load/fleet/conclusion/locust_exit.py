@@ -20,7 +20,8 @@ def locust_exit(environment: Any) -> LocustExit:
         code = int(chosen) if isinstance(chosen, int) else 1  # as `sys.exit` treats a text
         return LocustExit(code=code, reason="the locustfile set this exit code", has_priority=True)
     failed = sum(error.occurrences for error in runner.errors.values())
-    code, reason = 0, f"{failed} of {environment.stats.total.num_requests} requests failed"
+    # Locust's total includes connection attempts and pushes, so it would contradict the result's.
+    code, reason = 0, f"{failed} failure{'' if failed == 1 else 's'} in the statistics"
     if chosen is None and (runner.errors or runner.exceptions):
         code = environment.parsed_options.exit_code_on_error
         reason = f"{reason if failed else 'a task raised an exception'} (--exit-code-on-error)"

@@ -81,7 +81,8 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     if not stalled and 2 * (futile & outside).sum() > total:
         stalled = np.flatnonzero(futile & outside).tolist()
     if rows := stalled or np.flatnonzero(ended & outside).tolist():
-        what = f"{plural(len(rows), 'indeterminate write')} of {grouped(total)}"
+        acknowledged = grouped(writes.outcomes.count(ACKNOWLEDGED))
+        what = f"{plural(len(rows), 'indeterminate write')} beside {acknowledged} acknowledged"
         yield _unexplained(name, what, writes.trace(rows[0]), is_stalled=bool(stalled))
 
 
@@ -97,7 +98,8 @@ def edit_observations(name: str, entries: Entries, asked: Asked) -> Iterator[Obs
         for first, last in windows:
             steps = [step for step in steps if not first - _IN_FLIGHT_NS <= step.call_ns <= last]
         if steps:
-            what = f"{plural(len(steps), noun)} of {grouped(total)}"
+            acknowledged = int((entries.of_kind(kind) & (entries.outcomes == ACKNOWLEDGED)).sum())
+            what = f"{plural(len(steps), noun)} beside {grouped(acknowledged)} acknowledged"
             yield _unexplained(name, what, steps[0].trace, is_stalled=2 * len(steps) > total)
 
 
