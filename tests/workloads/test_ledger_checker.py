@@ -292,6 +292,19 @@ def test_found_writes_are_reported_by_outcome(shop):
         assert "3 acknowledged (2 found), 3 indeterminate (1 found)" in render(read_contents(shop.run))
 
 
+@pytest.mark.parametrize(("missing", "sent", "lost"), [(10, 50, 10), (10, 10, None), (8, 50, None), (12, 50, None)])
+def test_only_as_many_requests_excuse_a_loss_that_ends_at_a_fault(shop, missing, sent, lost):
+    refs = [f"r{number}" for number in range(30)]
+    shop.write(refs[:10])
+    now_ns = time.monotonic_ns()
+    append_fault(shop.run, FaultRecord(1, "kill", "app", requested_ns=now_ns, took_effect=True, healed_ns=now_ns))
+    shop.write(refs[10:])
+    now_ns = time.monotonic_ns()
+    kind = OutsideRequests("RPC act", "RPC", "", (), [now_ns] * sent, sent, targets=3, last_sent_ns=now_ns)
+    shop.read(refs[missing:], outside=[list(kind)])
+    assert shop.ledgers()["orders"].lost == lost
+
+
 @pytest.mark.parametrize("are_named", [False, True])
 @pytest.mark.parametrize(("missing", "verdict", "lost"), [(0, "valid", 0), (21, "unknown", None), (26, "invalid", 5)])
 def test_a_deletion_outside_the_blocks_excuses_one_entry_and_no_pass(shop, are_named, missing, verdict, lost):

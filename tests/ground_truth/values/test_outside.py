@@ -122,3 +122,19 @@ def test_the_requests_beyond_the_limit_are_counted(monkeypatch):
     monkeypatch.setattr(untracked, "_BATCH", 1)
     assert check("POST /act/{ref}", ALL[:15], gone=ALL[:15]).verdict == "unknown"
     assert check("POST /act/{ref}", ALL, gone=SOME).evidence["lost"] == len(SOME)
+
+
+@pytest.mark.parametrize(("read", "left"), [([b"all"], 0), ([b"other"], 1), ([b"all", b"all"], 1), ([], 1)])
+def test_a_request_that_a_reader_sends_once_deletes_nothing(read, left):
+    def call(body):
+        return CallOutcome(Kind.MESSAGE, "RPC", "act", "act", 1, request=body, ended_ns=2, answer=Answer.REPLY)
+
+    worker, master = untracked.Untracked(), untracked.Untracked()
+    worker.on_attempt(call(b"all"))
+    worker.on_report_to_master(report := {})
+    master.on_worker_report(msgpack.loads(msgpack.dumps(report)))
+    for _ in range(2):
+        with master.reading():
+            for body in read:
+                master.on_attempt(call(body))
+    assert [kind.succeeded for kind in master.about([])] == [left]

@@ -19,6 +19,7 @@ from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.evidence import entries
 from swarmproof.workloads.ledger.checking.findings import LOST, LOST_EDITS, STALE_READS, WRONG_CONTENTS, Cause, Doubt
 from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED
 from swarmproof.workloads.resources.routes import shape_of
 
 #: What HTTP defines these methods to do. Any other request may do either.
@@ -153,6 +154,10 @@ class _Excuses:
         least = count - kind.omitted // 2  # those that were not examined may have failed
         if has_other_effect or least > affected + (affected if self._effect == CHANGE else unnoticed):
             return False
+        if self._ends_at_a_fault and not kind.omitted:  # that explains it too, so only equal numbers leave a doubt
+            unanswered = len(kind.ends_ns) - kind.succeeded
+            if not any(-unnoticed <= affected - number <= unanswered for number in (count, kind.succeeded)):
+                return False
         has_unknown_ids = kind.targets > 1 and not any(self._audit.writes.ids)
         return self._is_near(kind) or (has_unknown_ids and 0 <= affected - count <= len(kind.ends_ns) - kind.succeeded)
 
@@ -163,6 +168,25 @@ class _Excuses:
         """Return whether its path ends in a collection of the ledger, or in an action on one."""
         last = _segments(kind.path)[-1 if kind.method in _EFFECTS else -2 :]
         return not (last and self._paths) or any(segment in path for segment in last for path in self._paths)
+
+    @cached_property
+    def _ends_at_a_fault(self) -> bool:
+        """Whether several writes are missing, exactly the last ones before a fault, and the later ones are there."""
+        if self._effect != DELETE or len(self._wrong) < 2:
+            return False
+        writes = self._audit.writes
+        sent, returned = np.asarray(writes.call_ns), np.asarray(writes.return_ns)
+        is_missing = np.array([ref in self._wrong for ref in writes.refs], bool)
+        if not is_missing.any():
+            return False
+        # Concurrent writes may have been applied in either order.
+        kept = returned[
+            (self._tally.copies > 0) & (self._audit.outcomes == ACKNOWLEDGED) & (sent > returned[is_missing].min())
+        ]
+        return bool(len(kept)) and any(
+            sent[is_missing].max() <= fault.effect_ns and fault.requested_ns <= kept.min()
+            for fault in self._audit.asked.faults
+        )
 
     @cached_property
     def _paths(self) -> list[list[str]]:

@@ -32,6 +32,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
 from swarmproof.workloads.ledger.readers.read_trace import Trace
 from swarmproof.workloads.ledger.readers.read_writes import REF_PREFIX, Write, cooperatively
+from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger
@@ -207,7 +208,9 @@ class Reader:
                     self.ledger.login(client)
                 client.error = client.last_response = None
                 client.trace = self.trace = Trace()
-                yield client
+                is_list = self.ledger.read is not None and self.listener is None
+                with UNTRACKED.reading() if is_list else contextlib.nullcontext():
+                    yield client
                 client.raise_caught_error()
             if files:
                 raise BrokenReader(f"the reader runs in the master, but reads {files[0]}, which workers wrote in pods")

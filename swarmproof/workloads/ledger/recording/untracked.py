@@ -3,6 +3,7 @@
 Their words may be secrets. They stay in memory as digests, and only the refs and ids among them are stored.
 """
 
+import contextlib
 import functools
 import re
 import time
@@ -61,6 +62,10 @@ class _Request(NamedTuple):
     words: Sequence[tuple[int, int]]
     earlier_refs: Sequence[str]
 
+    def identity(self, kind: _Kind) -> int:
+        """The same for two requests with the same content."""
+        return hash((kind.method, kind.path, self.target, *map(tuple, self.words)))
+
 
 def note_write(ledger: str, ref: str) -> None:
     """Remember the current user's first and latest acknowledged write."""
@@ -72,6 +77,13 @@ def note_write(ledger: str, ref: str) -> None:
 def _digest(text: str) -> int:
     data = text.encode(errors="replace")
     return zlib.crc32(data) << 32 | zlib.adler32(data)
+
+
+def _kind_of(call: CallOutcome) -> _Kind:
+    has_path = call.kind in (Kind.HTTP, Kind.EVENT)
+    path = shape_of(call.path) if has_path else call.path
+    key = request_key(call.request_type, call.name or call.path)
+    return _Kind(key, call.request_type, path, not (has_path and "/" in path), call.is_event)
 
 
 def _examined(call: CallOutcome, kind: _Kind, earlier_refs: Sequence[str]) -> _Request:
@@ -98,17 +110,34 @@ class Untracked:
         self._pending: deque[tuple[CallOutcome, _Kind, list[str]]] = deque()
         self._requests: dict[_Kind, list[_Request]] = defaultdict(list)
         self._seen, self._omitted, self._words = Counter[_Kind](), Counter[str](), 0
+        #: By its greenlet, the requests of each read that is in progress.
+        self._reading: dict[Any, list[CallOutcome]] = {}
+        #: By a request's identity, how often one read has sent it at most.
+        self._of_readers = Counter[int]()
         SKIPPED.clear()
 
+    @contextlib.contextmanager
+    def reading(self) -> Iterator[None]:
+        """Surround a ledger's `read`. A request that it sends once is a read, also when a user sends it.
+
+        One that it repeats may take an entry from a queue each time.
+        """
+        calls = self._reading[getcurrent()] = []
+        try:
+            yield
+        finally:
+            self._reading.pop(getcurrent(), None)
+            kinds = ((call, _kind_of(call)) for call in calls if call.request or call.kind is Kind.MESSAGE)
+            self._of_readers |= Counter(_examined(call, kind, ()).identity(kind) for call, kind in kinds)
+
     def on_attempt(self, call: CallOutcome) -> None:
+        if (of_read := self._reading.get(getcurrent()) if self._reading else None) is not None:
+            if len(of_read) < _MAX_PENDING:
+                of_read.append(call)
+            return
         if call.in_block or is_observing():
             return
-        has_path = call.kind in (Kind.HTTP, Kind.EVENT)
-        path, key = (
-            shape_of(call.path) if has_path else call.path,
-            request_key(call.request_type, call.name or call.path),
-        )
-        kind = _Kind(key, call.request_type, path, not (has_path and "/" in path), call.is_event)
+        kind = _kind_of(call)
         if len(self._seen) >= _MAX_KINDS and kind not in self._seen:
             kind = _Kind(call.request_type, call.request_type, "(other)", True, call.is_event)
         if SKIPPED.get(kind.key, MAX_SKIPPED) < MAX_SKIPPED:
@@ -164,6 +193,8 @@ class Untracked:
         for kind in kinds:
             named, unnamed = [], []
             for request in self._requests[kind]:
+                if self._of_readers[request.identity(kind)] == 1:
+                    continue
                 found = [(by_digest[word], place) for word, place in request.words if word in by_digest]
                 traits = list(dict.fromkeys(place for _, place in request.words))[:_MAX_TRAITS]
                 named += [[*pair, request.ended_ns, bool(request.has_succeeded), traits] for pair in found]
