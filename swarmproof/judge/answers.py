@@ -7,7 +7,15 @@ from typing import Any, Final
 
 from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.kinds import DEATHS, NOTHING_EXAMINED, SYMPTOMS, TOLERATED, default_next_step
+from swarmproof.judge.kinds import (
+    DEATHS,
+    NO_CONNECTION,
+    NOTHING_EXAMINED,
+    SYMPTOMS,
+    TOLERATED,
+    UNREACHED_FILES,
+    default_next_step,
+)
 from swarmproof.judge.observations.rules import GENERATOR_TROUBLE, LAG, RULES
 from swarmproof.judge.questions import (
     DATA,
@@ -131,7 +139,8 @@ def _completed(findings: Iterable[Finding]) -> Iterator[Finding]:
 def _importance(finding: Finding) -> tuple[int, bool, int]:
     if finding.effect == VALID:
         return finding.rank, not finding.examined, _ORDER_OF_PASSES.index(finding.question)
-    return finding.rank, False, _ORDER.index(finding.question)
+    # A fault that spared some files only limits a pass. Nothing else follows from it.
+    return finding.rank, finding.kind == UNREACHED_FILES, _ORDER.index(finding.question)
 
 
 def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
@@ -177,7 +186,7 @@ def _follows_from(finding: Finding, cause: Finding) -> bool:
         return finding.check != cause.check and (is_general or len(subjects) < 2) and not finding.loss
     if finding.effect == INVALID and finding.question in (REPLIES, DATA) and cause.question != DATA:
         return False  # no outage excuses a wrong result
-    # A remedy of its own, such as a login for the reader, shows a cause of its own, unless the service is down.
+    # A remedy of its own, such as a login for the reader, shows a cause of its own, unless nothing was reached.
     has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
-    is_separate = has_remedy and finding.question in (REPLIES, DATA) and cause.kind not in DEATHS
+    is_separate = has_remedy and finding.question in (REPLIES, DATA) and cause.kind not in (*DEATHS, NO_CONNECTION)
     return finding.kind in SYMPTOMS.get(cause.kind, ()) and not is_separate

@@ -23,6 +23,9 @@ LOST_WRITES: Final = "lost writes"
 DUPLICATES: Final = "duplicates"
 RECOVERY_LIMIT: Final = "recovery limit"
 UNREAD_DATA: Final = "unread data"
+NO_CONNECTION: Final = "no connection"
+NO_SUCCESS: Final = "no success"
+UNREACHED_FILES: Final = "unreached files"
 SHARED_KEYS: Final = "shared keys"
 INJECTED_STATUS: Final = "injected status"
 NOTHING_EXAMINED: Final = "nothing examined"
@@ -53,6 +56,10 @@ KINDS: Final[dict[str, Kind]] = {
         "compare the wrong reply (--details) with its request in the server's log",
         "check `host`, the paths and the login against the errors of the failed requests",
     ),
+    NO_CONNECTION: Kind(
+        REPLIES, "", "check the login, and the scheme (such as tcp:// or ws://), port and path of `host`"
+    ),
+    NO_SUCCESS: Kind(REPLIES, "", "check `host`, the login, and the requests' paths or methods against that error"),
     "linearizability": Kind(REPLIES, "read from the leader, or set `claims` to what the store promises", _SIMPLER),
     "sequential": Kind(REPLIES, 'read from the leader, or set claims = "no lost writes"', _SIMPLER),
     "values": Kind(REPLIES, _EXAMPLE, "add a task that reads"),
@@ -100,6 +107,7 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     "targets": Kind(TEST, "", "point `host`, the script's URLs and any proxy at the plan's targets"),
     "faults": Kind(TEST, "", "inject the fault later, on a target that is busy then, or add users"),
+    UNREACHED_FILES: Kind(TEST, "", "keep such files in the data folder, or log to standard output"),
     "claim": Kind(TEST, "", "use a Ledger or a workload that checks the claim, or remove `claims`"),
     "user code": Kind(TEST, rules.RULES[load.FAILED_ASSERT].next_step, rules.RULES[load.SCRIPT_EXCEPTION].next_step),
     # Only their observations can fail these three.
@@ -113,8 +121,9 @@ KINDS: Final[dict[str, Kind]] = {
 #: For the check of a plugin.
 DEFAULT_KIND: Final = Kind(REPLIES, _EXAMPLE, "see with --details what the check lacks, and run again")
 
+NEVER_WORKED: Final = frozenset({NO_CONNECTION, NO_SUCCESS})
 #: What stays unknown if nothing answers.
-_UNANSWERED: Final = frozenset({UNREAD_DATA, "protocol", "durability", "queue", "set", "counter", DUPLICATES})
+_UNANSWERED: Final = NEVER_WORKED | {UNREAD_DATA, "protocol", "durability", "queue", "set", "counter", DUPLICATES}
 _OF_FAILURES: Final = _UNANSWERED | (
     {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
     | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE, load.ABORTED_LOAD}
@@ -142,6 +151,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     ),
     **dict.fromkeys(sorted(_OUTAGES), _OF_OUTAGES),
     services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},
+    **dict.fromkeys(sorted(NEVER_WORKED), _OF_FAILURES | _UNPROVEN | {"faults", "thresholds", RECOVERY_LIMIT}),
     **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
     **dict.fromkeys((load.FAILED_ASSERT, load.SCRIPT_EXCEPTION), frozenset({"protocol", load.ABORTED_LOAD})),
     "protocol": frozenset({load.ABORTED_LOAD, rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),

@@ -18,6 +18,7 @@ from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
+from swarmproof.judge.kinds import NEVER_WORKED
 from swarmproof.judge.observations.rules import LATE_RECOVERY
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
@@ -122,7 +123,8 @@ class _Writer:
         return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks)
 
     def _state(self, finding: Finding) -> str:
-        self._stated.update(found.sentence for found in (finding, *finding.consequences) if found.kind == finding.kind)
+        covered = (found for found in finding.consequences if finding.kind in (found.kind, *NEVER_WORKED))
+        self._stated.update(found.sentence for found in (finding, *covered))
         return finding.sentence
 
     def _problem(self, question: Question) -> Finding | None:

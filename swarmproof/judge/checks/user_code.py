@@ -12,11 +12,14 @@ from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks import protocol
 from swarmproof.judge.checks.availability.outages import of_impacts
+from swarmproof.judge.kinds import NEVER_WORKED
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import RULES
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.evidence import Place, Raised
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
@@ -94,7 +97,19 @@ def check(case: Case) -> Check | None:
         doubtful = [finding for finding in found if finding.omission]
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
-    return answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", in_full=reason), evidence)
+    result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", in_full=reason), evidence)
+    return (
+        _blame_requests(result, case)
+        if all(what.after_loss.total() == what.count for what in raised.values())
+        else result
+    )
+
+
+def _blame_requests(result: Check, case: Case) -> Check:
+    """Each exception followed a failed request. If none ever succeeded, that is the cause."""
+    replies = protocol.check(case)
+    cause = next((found for found in replies.findings if found.kind in NEVER_WORKED), None) if replies else None
+    return stating(result, kind=cause.kind, sentence=cause.sentence) if cause else result
 
 
 def _violating_outages(case: Case, accounting: Accounting) -> set[range]:

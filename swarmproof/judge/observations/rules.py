@@ -65,6 +65,8 @@ class Rule(NamedTuple):
     causes: tuple[str, ...] = ()
     #: What to do if it fails the run, unless the observation has more specific advice.
     next_step: str = ""
+    #: What its count counts.
+    unit: str = "times"
 
 
 RULES: Final[dict[str, Rule]] = {
@@ -263,7 +265,9 @@ RULES: Final[dict[str, Rule]] = {
         True,
         next_step="compare that line of the script with what the server returned",
     ),
-    load.SETUP_NOT_REPEATED: Rule(TEST, "A user reconnected without repeating the requests of `on_start`", NOTED),
+    load.SETUP_NOT_REPEATED: Rule(
+        TEST, "A user reconnected without repeating the requests of `on_start`", NOTED, unit="later calls"
+    ),
     load.NOT_RECONNECTED: Rule(TEST, "A script kept using a lost connection for over 3 s", NOTED, True),
     load.DOUBTFUL_ASSERT: Rule(
         REPLIES,

@@ -18,6 +18,8 @@ from swarmproof.judge.outages.detection import Impact, Outage, State
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.measurements.latency import OK
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 
 #: The load goes on for at least, and at most, so long after the deadline.
@@ -72,6 +74,8 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
     now_s, deadline_s = requests.end_s, max(map(_deadline_s, impacts))
     if now_s < deadline_s:
         return Awaited(Wait.DEADLINE, (), deadline_s)
+    if _has_never_worked(requests, impacts[0].first):
+        return None
     if now_s < deadline_s + MIN_CLOSING_S:
         return Awaited(Wait.REQUESTS, (), deadline_s + MAX_CLOSING_S)
 
@@ -97,6 +101,13 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
         return wait(Wait.REQUESTS, (), cap_s)
     rare = wait(Wait.REQUESTS, list(_lacking(closing, deadline_s, last.bound_s)), min(RARE_WATCH_S, cap_s))
     return rare if rare.names and not rare.is_capped else None
+
+
+def _has_never_worked(requests: Requests, fault_s: int) -> bool:
+    """Whether the load failed before the first fault, and ever since. It then has nothing to recover to."""
+    latency = requests.latency
+    has_worked = latency.count_in(Role.REQUEST, OK) or latency.count_in(Role.PUSH, OK) or latency.evidence.last_writes
+    return not has_worked and latency.has_failures_before(fault_s)
 
 
 def _deadline_s(impact: Impact) -> float:

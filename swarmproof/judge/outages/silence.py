@@ -191,6 +191,8 @@ class Demand:
             if is_related and 2 * sum(at_s in seconds for at_s in self._latency.seconds(other)) > len(seconds):
                 refused = other.removesuffix(f" {NOT_DONE_SUFFIX}")
                 return "was only refused (not done)" if refused == name else f"stopped while {refused} was refused"
+        if self._latency.evidence.role_of(name) is Role.PUSH:
+            return "stopped arriving from the server"
         return "fell silent (it was not sent, or its client reports no failures)"
 
     def _seconds_with_users(self, gap: Gap) -> list[int]:

@@ -319,6 +319,11 @@ class LatencyStore:
         """Count one outcome, such as `FAILED`, in the operations that have this role."""
         return sum(self.outcomes(name, start_s)[outcome] for name in self.rows_in(role))
 
+    def has_failures_before(self, end_s: int | None) -> bool:
+        """Whether a request or a connection attempt had failed or timed out by then."""
+        rows = (self.outcomes(name, None, end_s) for name in self._totals)
+        return any(outcomes[FAILED] or outcomes[UNKNOWN] for outcomes in rows)
+
     def final_refusals(self) -> Counter[int]:
         """Count, by second, the failed connection attempts after which the server accepted no other.
 

@@ -4,12 +4,17 @@ from collections import Counter
 
 import pytest
 
+from swarmproof.judge.answers import decide
 from swarmproof.judge.case import Protocol
 from swarmproof.judge.checks import invariants, protocol
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.judging import verdict_of
+from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, UNREACHED_FILES, default_next_step
+from swarmproof.judge.outages.ending import awaited
+from swarmproof.judge.questions import DATA, TEST, Finding
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
-from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence
+from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence, Place
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
@@ -184,3 +189,41 @@ def test_pushes_that_end_with_an_error_after_the_restart_have_not_recovered(late
 @pytest.mark.parametrize(("times", "notes"), [([], 1), ([3], 0)])
 def test_listeners_that_got_nothing_are_listed_as_not_checked(times, notes):
     assert len(protocol.check(Session(faults=()).send(CALL, 4).at(TICK, times).case()).not_checked) == notes
+
+
+@pytest.mark.parametrize("raises", [False, True])
+@pytest.mark.parametrize(("dial", "kind"), [(FAILED, NO_CONNECTION), (OK, NO_SUCCESS)])
+def test_a_load_that_never_worked_has_its_error_as_the_only_problem(dial, kind, raises):
+    load = Session().at(DIAL, [0], dial).send(CALL, 0.5, between(0, 99))
+    load.facts["load"]["errors"] = [{"error": "reset", "count": 1}, {"error": "Forbidden", "count": 11}]
+    if raises:
+        load.evidence.add_raised(Place(False, "TypeError", "load.py:9", "task"), "", load.ns(1) // 10**9)
+    case = load.case(recovery="< 8s")
+    (problem,) = verdict_of(case).decision.problems
+    assert (problem.kind, problem.effect, problem.next_step) == (kind, UNKNOWN, default_next_step(kind, UNKNOWN))
+    assert problem.sentence.endswith("Forbidden")
+    assert awaited(case.outages.requests, case.faults) is None
+
+
+def test_a_fault_before_the_first_request_may_be_why_none_worked():
+    load = Session().at(CALL, range(6, 25), FAILED)
+    load.facts["load"]["errors"] = [{"error": "reset", "count": 190}]
+    assert NO_SUCCESS not in {finding.kind for finding in verdict_of(load.case()).decision.problems}
+
+
+@pytest.mark.parametrize(("kind", "first"), [(UNREACHED_FILES, DATA), ("faults", TEST)])
+def test_files_that_a_fault_spared_do_not_hide_a_possible_loss(kind, first):
+    findings = Finding(TEST, kind, "", UNKNOWN, "a"), Finding(DATA, "ledger", "", UNKNOWN, "b")
+    assert decide(findings).problems[0].question == first
+
+
+@pytest.mark.parametrize("name", [TICK, "rpc other"])
+def test_only_a_silent_request_may_be_intended(name):
+    check = liveness.check(Session().redial().send(CALL, 20).send(name, 20, until_s=5).case())
+    assert (check.verdict, "--tolerate" in check.reason.next_step) == (UNKNOWN, name != TICK)
+
+
+def test_calls_without_a_login_are_not_counted_as_reconnects():
+    case = Session().redial().send(CALL, 20).observe(SETUP_NOT_REPEATED, range(8, 25)).case()
+    (noted,) = (finding for finding in verdict_of(case).decision.noted if finding.kind == SETUP_NOT_REPEATED)
+    assert "17 later calls" in noted.sentence

@@ -17,8 +17,10 @@ from swarmproof.judge.checks.availability.liveness import recorded_types
 from swarmproof.judge.checks.availability.queued_messages import queued_at
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.history import Ints
+from swarmproof.judge.kinds import UNREACHED_FILES, default_next_step
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
+from swarmproof.judge.weighing import stating
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.faults import (
     ALL_SYNCED,
@@ -120,7 +122,11 @@ def check(case: Case) -> Check:
     nodes = tuple(sorted({name for fault in faults for name in fault.members}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)
-    return Check(NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(observed))
+    result = Check(
+        NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(observed)
+    )
+    incomplete = [fault for fault in faults if fault.took_effect and fault.figures.get(FILES_ELSEWHERE)]
+    return stating(result, kind=UNREACHED_FILES) if 0 < len(incomplete) == len(gaps) else result
 
 
 def _only_empty_queues_were_hit(case: Case, details: list[dict[str, Any]]) -> bool:
@@ -169,7 +175,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         advice = "remove that obstacle, or change the fault's target, options or time so that it meets the load"
         return Advised(text, advice, in_full=text), detail
     if fault.figures.get(FILES_ELSEWHERE):
-        advice = "keep such files in the data folder, or log to standard output"
+        advice = default_next_step(UNREACHED_FILES, UNKNOWN)
         return Advised(f"did not reach all files ({fault.observed})", advice), detail
     if fault.figures.get(NOTHING_WRITTEN):
         advice = "keep the data in {data} or name its folder with `data`, and add a task that writes"

@@ -29,6 +29,7 @@ from swarmproof.judge.outages.reconnects import Omission, ScriptCause, script_ca
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.verdict import plural
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import ABORTED, BY_HAND
 
@@ -105,7 +106,10 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
         return Advised(f"did not recover: {seen}", step)
     if end_s >= last.deadline_s:
         step = f"see in the server's log why it fails; if that may be usual, {how_to_decide(case)}"
-        if outage.has_ceased:
+        pushes = case.outages.requests.latency.rows_in(Role.PUSH)
+        if outage.has_ceased and any(impact.outages.get(name) is outage for name in pushes):
+            step = "see in the server's log why it stopped pushing, and check that on_connect subscribes"
+        elif outage.has_ceased:
             step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
         return Advised(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
     when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
