@@ -183,6 +183,7 @@ def test_a_verdict_needs_no_option(tmp_path, kind):
         assert under_locust(tmp_path, kind, server.url).exit_code == 2
 
 
+@pytest.mark.exhaustive_except("with_workers")
 @pytest.mark.extended
 @pytest.mark.parametrize("way", [under_locust, with_workers], ids=lambda way: way.__name__)
 def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
@@ -207,6 +208,7 @@ def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
     assert json.loads(read(folder / "stats.json"))[0]["num_requests"] > 0
 
 
+@pytest.mark.exhaustive_except("*-options[013]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("kind", "options", "expected"),
@@ -319,6 +321,7 @@ def test_checking_a_run_again_updates_its_reports(tmp_path):
     assert ">THRESHOLD MISSED</h1>" in read(latest / "report.html")
 
 
+@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "expected"), [(LOCUST, 7), ((*SWARMPROOF, "run"), 4)], ids=["locust", "swarmproof"]

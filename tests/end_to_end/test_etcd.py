@@ -28,6 +28,7 @@ restart_after = "2s"
 """
 
 
+@pytest.mark.exhaustive_except("20")
 @pytest.mark.extended
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("stale", [pytest.param(0, marks=pytest.mark.extended), 20])

@@ -203,6 +203,7 @@ def test_a_hot_key_whose_replies_name_no_version_gets_an_answer_within_its_steps
     assert verdict.check("linearizability").evidence["keys_searched"] == 1
 
 
+@pytest.mark.exhaustive_except("0")
 @pytest.mark.extended
 @pytest.mark.parametrize("seed", range(4))
 def test_a_lie_about_a_hot_key_is_convicted_among_many_unknown_outcomes(seed: int) -> None:

@@ -32,6 +32,7 @@ def hosts() -> Iterator[dict[str, str]]:
         yield {name: f"{scheme}://127.0.0.1:{ports[name]}" for name, scheme in SCHEMES.items()}
 
 
+@pytest.mark.exhaustive_except("*-options[03579]")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("scenario", "options"),
@@ -66,6 +67,7 @@ def mixed_options(hosts: dict[str, str]) -> list[str]:
     return [option for name, host in names.items() for option in (f"--{name}-host", hosts[host])]
 
 
+@pytest.mark.exhaustive_except("2")
 @pytest.mark.extended
 @pytest.mark.parametrize("processes", [1, 2])
 def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[str, str], processes: int) -> None:

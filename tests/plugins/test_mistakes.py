@@ -164,6 +164,7 @@ def test_broken_parts_do_not_affect_a_run_that_does_not_use_them(tmp_path):
     assert_exit(run(tmp_path, edits), tmp_path, 0)
 
 
+@pytest.mark.exhaustive_except("SIGTERM")
 @pytest.mark.extended
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGINT", "SIGHUP"])
 def test_an_interrupted_run_heals_before_it_stops_the_nodes(tmp_path, name):

@@ -163,6 +163,7 @@ def test_the_verdict_precedes_the_export_and_outlasts_its_interruption(start, tm
     assert exported(run) == rows_in(tmp_path)
 
 
+@pytest.mark.exhaustive_except("run")
 @EXTENDED
 @pytest.mark.parametrize("command", [(*RUN, "--web"), (*LOCUST, "--web-host", "127.0.0.1")], ids=["run", "locust"])
 def test_stop_in_the_web_ui_waits_for_slow_work(start, tmp_path, command) -> None:

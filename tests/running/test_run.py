@@ -108,6 +108,7 @@ def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: P
     assert f'name="threshold {limit.replace("over 2s > ", "over 2s &gt; ")}"' in run.file("junit.xml").read_text()
 
 
+@pytest.mark.exhaustive_except("2")
 @pytest.mark.extended
 @pytest.mark.parametrize("workers", ["0", "2"])
 def test_an_open_load_says_what_became_of_its_arrivals(tmp_path: Path, workers: str) -> None:

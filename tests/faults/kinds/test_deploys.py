@@ -104,6 +104,7 @@ def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_pat
     assert "3-app1" in {one.version for one in run.served if one.at_ns > killed.healed_ns}
 
 
+@pytest.mark.exhaustive_except("*-keys[035]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "keys", "words"),

@@ -158,6 +158,7 @@ class Caller(User):
 """
 
 
+@pytest.mark.exhaustive_except("*-0")
 @pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(

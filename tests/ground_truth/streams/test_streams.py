@@ -162,6 +162,7 @@ def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script:
     assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
 
 
+@pytest.mark.exhaustive_except("Requests")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_heartbeats_hide_no_dead_feed_from_a_script_that_parses_it(tmp_path: Path, client: str) -> None:
     found = run(tmp_path, client, "content", "events=30&gap=0.03&then=ping", 5)
@@ -218,6 +219,7 @@ def test_a_group_includes_a_stream_that_arrives_during_a_wait_for_a_due_time(tmp
     assert found.limits[left]["measured"] == pytest.approx(took_s, abs=0.3), found.result.output
 
 
+@pytest.mark.exhaustive_except("Fast")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_requests_that_get_no_head_leave_limits_undecided(tmp_path: Path, client: str) -> None:
     query = "events=3&gap=0.02&then=mute&every=4"
@@ -241,6 +243,7 @@ def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, s
     assert found.limits["recovery"]["measured"] >= (kind == "kill")
 
 
+@pytest.mark.exhaustive_except("Ours")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None:
     fault = {"kind": "rolling-restart", "target": "app", "at": 2}
@@ -250,6 +253,7 @@ def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None
     assert len(found.logged("end")) <= found.counts[0] <= len(found.logged("head"))
 
 
+@pytest.mark.exhaustive_except("Ours")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_cut_streams_fail_and_leave_limits_undecided(tmp_path: Path, client: str) -> None:
     query = "events=3&gap=0.1&then=cut&every=2"
@@ -259,6 +263,7 @@ def test_cut_streams_fail_and_leave_limits_undecided(tmp_path: Path, client: str
     assert holds == {"first event": True, "event gap": None, "stream": None}
 
 
+@pytest.mark.exhaustive_except("Fast")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) -> None:
     found = run(tmp_path, client, "whole", ENDLESS, 4)
@@ -277,6 +282,7 @@ def test_a_failed_stream_is_no_exception_of_the_script(tmp_path: Path, client: s
     assert len(found.logged(then)) - USERS <= found.counts[1] <= len(found.logged(then))
 
 
+@pytest.mark.exhaustive_except("Requests")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_an_exception_in_a_block_fails_its_request(tmp_path: Path, client: str) -> None:
     query = "events=2&gap=0.02&then=beat&every=5"

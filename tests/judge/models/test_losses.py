@@ -101,6 +101,7 @@ def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> Non
         assert found.evidence["lost_writes"] in (range(1, 18) if model == "bank" else [17])
 
 
+@pytest.mark.exhaustive_except("500-list-append")
 @pytest.mark.sample(1)
 @each_model
 @pytest.mark.parametrize("seeds", [15, pytest.param(500, marks=pytest.mark.soak)])

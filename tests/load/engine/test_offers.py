@@ -10,6 +10,7 @@ from tests.support.processes import ROOT
 DEADLINE_S = 60
 
 
+@pytest.mark.exhaustive_except("raft_kv-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("scenario", "host", "why"),

@@ -178,6 +178,7 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
     assert "is lost" in output
 
 
+@pytest.mark.exhaustive_except("15")
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_run_that_is_interrupted_is_complete_up_to_there(tmp_path: Path, number: signal.Signals) -> None:

@@ -65,6 +65,7 @@ def assert_everything_is_accounted_for(result: LocustRun, at_least_s: float) -> 
     assert "DROPPED" not in result.log
 
 
+@pytest.mark.exhaustive_except("options3")
 @pytest.mark.extended_except("options0")
 @pytest.mark.parametrize(
     "options",

@@ -27,6 +27,7 @@ def envelope() -> Iterator[str]:
         yield f"tcp://127.0.0.1:{server.port}"
 
 
+@pytest.mark.exhaustive_except("workers", "engine")
 @pytest.mark.extended
 @pytest.mark.parametrize("options", [(), ("--processes", "2"), ("--engine",)], ids=["alone", "workers", "engine"])
 def test_a_shape_offers_the_area_under_its_stages_and_ends_the_run(

@@ -54,6 +54,7 @@ def percentile_s(result: LocustRun, name: str, percent: float, kind: str = RESPO
     return LatencyStore.load(result.run).histogram(f"GET {name}", kind).percentiles_us((percent,))[0] / 1e6
 
 
+@pytest.mark.exhaustive_except("workers")
 @pytest.mark.further
 @pytest.mark.extended_except("stock")
 @pytest.mark.parametrize(
@@ -101,6 +102,7 @@ def test_a_freeze_is_in_the_response_times_of_first_requests(
     assert row["total_response_time"] / row["num_requests"] > 500
 
 
+@pytest.mark.exhaustive_except("workers")
 @pytest.mark.extended
 @pytest.mark.parametrize("options", [(), WORKERS], ids=["alone", "workers"])
 def test_too_few_users_drop_starts(server: Server, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...]) -> None:
@@ -196,6 +198,7 @@ class Visitor(HttpUser):
 """
 
 
+@pytest.mark.exhaustive_except("locust *")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "user", ["locust import HttpUser,", "swarmproof import FastHttpUser as HttpUser\nfrom locust import"]

@@ -129,6 +129,7 @@ def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     assert "broken start" in capsys.readouterr().out
 
 
+@pytest.mark.exhaustive_except("*-overrides[025]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("plan", "overrides", "named"),

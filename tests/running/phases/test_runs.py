@@ -33,6 +33,7 @@ def has_ended_early(run):
     return EARLY_END in {found["kind"] for found in run.read_json("verdict.json")["observations"]}
 
 
+@pytest.mark.exhaustive_except("rate")
 @pytest.mark.further
 @pytest.mark.extended_except("alone")
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"rate": 30}], ids=["alone", "workers", "rate"])
@@ -117,6 +118,7 @@ def test_each_test_in_the_web_ui_ends_by_itself(tmp_path):
         assert code_of_run(command.wait(60), latest(tmp_path).path) == 0
 
 
+@pytest.mark.exhaustive_except("*workers*")
 @pytest.mark.extended
 @pytest.mark.parametrize("words", [(), ("-t", "60s"), ("--workers", "2")], ids=str)
 def test_stages_begin_after_the_logins_and_end_the_load(tmp_path, words):

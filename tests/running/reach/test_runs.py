@@ -147,6 +147,7 @@ def test_a_load_on_the_real_server_says_nothing_about_the_target(tmp_path: Path,
     assert judge(record.parent, write=False).verdict == "valid"
 
 
+@pytest.mark.exhaustive_except("--reset")
 @pytest.mark.extended
 @pytest.mark.parametrize("how", ["--reset", pytest.param("--keep-alive", marks=extended)])
 def test_the_load_is_followed_through_services(tmp_path: Path, outside: Outside, how: str) -> None:
@@ -161,6 +162,7 @@ def test_the_load_is_followed_through_services(tmp_path: Path, outside: Outside,
     assert [any(word in one for one in verdict.not_checked) for word in ("spare", f":{real}")] == [True, True]
 
 
+@pytest.mark.exhaustive_except("--keep-alive")
 @pytest.mark.extended
 @pytest.mark.parametrize("how", ["--reset", pytest.param("--keep-alive", marks=extended)])
 def test_a_proxy_in_front_of_the_real_server_does_not_load_the_target(
@@ -171,6 +173,7 @@ def test_a_proxy_in_front_of_the_real_server_does_not_load_the_target(
     assert_missed(tmp_path, verdict, "app")
 
 
+@pytest.mark.exhaustive_except("swarmproof.*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "base",
@@ -198,6 +201,7 @@ def test_writes_beside_the_target_are_not_valid_but_a_login_there_is(tmp_path: P
     assert_reached(tmp_path, run(tmp_path, [target("app")], task=task, before=LEDGER.format(""), real=real), "app")
 
 
+@pytest.mark.exhaustive_except("--reset")
 @extended
 @pytest.mark.parametrize("how", ["--reset", "--keep-alive"])
 def test_a_gateway_outside_the_plan_may_carry_the_load(tmp_path: Path, outside: Outside, how: str) -> None:

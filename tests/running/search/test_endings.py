@@ -43,6 +43,7 @@ def summary_in(folder):
     return json.loads(next(folder.glob("runs/*/summary.json")).read_text())
 
 
+@pytest.mark.exhaustive_except("explore")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "words",

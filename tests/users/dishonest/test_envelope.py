@@ -93,6 +93,7 @@ def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnec
     assert result.requests("echo") > 1000
 
 
+@pytest.mark.exhaustive_except("scripted-1", "engine-8")
 @pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_honest_twin_gives_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:

@@ -44,6 +44,7 @@ def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Pat
     assert result.exit_code == 1
 
 
+@pytest.mark.exhaustive_except("engine")
 @pytest.mark.extended
 def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
@@ -53,6 +54,7 @@ def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: M
     assert result.exit_code == 0
 
 
+@pytest.mark.exhaustive_except("scripted")
 @pytest.mark.extended
 def test_without_a_second_attempt_they_are_failures_by_name(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:

@@ -23,6 +23,7 @@ def run(server: ToolsServer, directory: Path, depth: int, until: tuple[int, int]
     )
 
 
+@pytest.mark.exhaustive_except("8")
 @pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_a_tool_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, depth: int) -> None:

@@ -29,6 +29,7 @@ def run(
     return run_locust(scenario, directory, *command, users=6, seconds=30, until=until, requests=requests)
 
 
+@pytest.mark.exhaustive_except("scripted-8")
 @pytest.mark.further
 @pytest.mark.extended_except("engine-8")
 @pytest.mark.parametrize("depth", [1, 8])
@@ -77,6 +78,7 @@ def test_ends_of_a_websocket_are_told_apart(tmp_path: Path, mode: Mode) -> None:
     assert "Traceback" not in result.log
 
 
+@pytest.mark.exhaustive_except("scripted-1", "engine-8")
 @pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_rpc_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, mode: Mode, depth: int) -> None:

@@ -76,7 +76,7 @@ def observe(base: type, server: RecordingServer, seed: int) -> Iterator[dict[str
             names["events"].clear()
 
 
-@pytest.mark.exhaustive_except("range(0, *", "range(100, *")
+@pytest.mark.exhaustive_except("range(0, *", "range(20, *")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "seeds",
