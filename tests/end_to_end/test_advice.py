@@ -44,9 +44,8 @@ class Trial:
 
     def followed(self) -> "Trial":
         settings, options = {**self.settings, **self.then_settings}, {**self.options, **self.then_options}
-        # A valid run needs load after the last restart, which is late on a busy machine.
-        restarts = any("restart_after" in fault for fault in self.faults)
-        return replace(self, settings=settings, options=options, seconds=self.seconds + 12 * restarts)
+        # A valid run needs load after the last heal, which is late on a busy machine.
+        return replace(self, settings=settings, options=options, seconds=self.seconds + 12 * bool(self.faults))
 
     def plan(self, kind: str) -> str:
         tables: list[tuple[str, Table]] = [
@@ -66,11 +65,11 @@ class Trial:
 POWER = {"kind": "power", "target": "all", "at": "3s", "restart_after": "0.2s"}
 RESTART = {**POWER, "kind": "kill"}
 FAILOVER = {"kind": "kill", "target": "leader", "cut_links": "800ms", "at": "3s", "restart_after": "6s"}
-PAUSES = {"kind": "pause", "target": "follower", "at": "2s", "every": "1.5s", "for": "0.5s"}
+PAUSES = tuple({"kind": "pause", "target": "follower", "at": f"{2 + 1.5 * n}s", "for": "0.5s"} for n in range(6))
 AT_LEADER = {"reads": "leader"}
 FLUSH = "innodb_flush_log_at_trx_commit"
 
-STALE = Trial((PAUSES,), options={"keys": 6}, claims="linearizable", seconds=12, rate="")
+STALE = Trial(PAUSES, options={"keys": 6}, claims="linearizable", seconds=12, rate="")
 POSTGRES_POWER = Trial(
     (POWER,),
     {"synchronous_commit": "off", "wal_writer_delay": "10s"},

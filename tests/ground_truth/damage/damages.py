@@ -25,13 +25,13 @@ _CALL, _ANSWER = -1, 4
 Damage = Callable[[Path, Random], str]
 
 
-def _as_stored(path: Path) -> list[Any]:
+def as_stored(path: Path) -> list[Any]:
     with path.open("rb") as file:
         return list(msgpack.Unpacker(file, strict_map_key=False))
 
 
 def read_stream(path: Path) -> list[Any]:
-    return list(_in_full(_as_stored(path))) if path.parent.name == "events" else _as_stored(path)
+    return list(_in_full(as_stored(path))) if path.parent.name == "events" else as_stored(path)
 
 
 def _in_full(records: list[Any]) -> Iterator[Any]:
@@ -220,7 +220,7 @@ def cut_between_records(path: Path, random: Random) -> str:
     if path.suffix == ".json" or not path.stat().st_size:
         return ""
     is_stream = path.suffix == ".msgpack"
-    records = list(map(msgpack.packb, _as_stored(path))) if is_stream else path.read_bytes().splitlines(keepends=True)
+    records = list(map(msgpack.packb, as_stored(path))) if is_stream else path.read_bytes().splitlines(keepends=True)
     path.write_bytes(b"".join(records[: (count := random.randrange(len(records)))]))
     return f"cut to {count} records"
 

@@ -245,7 +245,7 @@ def test_a_writer_stops_at_its_first_error(tmp_path: Path, way: str) -> None:
     assert stopped
     for path in stopped:  # whole records, numbered without a hole
         records = damages.read_stream(path)
-        assert sum(len(msgpack.packb(record)) for record in records) == path.stat().st_size
+        assert sum(len(msgpack.packb(record)) for record in damages.as_stored(path)) == path.stat().st_size
         numbers = [record[1] for record in records[1:] if record[0] == 0]
         assert numbers == list(range(1, len(numbers) + 1))
 

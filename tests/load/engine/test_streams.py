@@ -11,7 +11,10 @@ from tests.locustfiles.runs import LocustRun, run_locust
 from tests.users.dishonest.envelope_server import EnvelopeServer, Message, pack
 from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
-MISSING_TEXT = "missing reply: nothing came within the timeout"
+MISSING_TEXT = (
+    "missing reply: nothing came within the timeout "
+    "(no reply yet; check --byte-order, --frame-byte-order and --field-bytes)"
+)
 
 
 def run(
