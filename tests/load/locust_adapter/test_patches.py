@@ -40,6 +40,7 @@ WRAPPED = {
     "locust.user.task.TaskSet": "_sleep execute_next_task wait",
     "locust.user.users.User": "stop",
     "logging.Handler": "format",
+    "logging.Logger": "makeRecord",
     "os": "_exit",
     "requests.sessions.Session": "send",
     "ssl.SSLObject": "read write",

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.load.fleet.recording.script_source import is_script_file
 from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.locust_adapter.runtime.logs import observe_log_records
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from swarmproof.records.recorder import recorder
 
@@ -31,19 +32,16 @@ def note_iterations(runner: Any) -> None:
 
 @functools.cache
 def watch_logged_errors() -> None:
-    """A handler would miss loggers that do not propagate, and disable the script's `basicConfig`."""
-    make_record = logging.getLogRecordFactory()
+    """From now on, record the errors that the script logs during the load."""
+    observe_log_records(_note_logged_error)
 
-    def make_and_note(*arguments: Any, **named: Any) -> logging.LogRecord:
-        record = make_record(*arguments, **named)
-        if (record.levelno or 0) >= logging.ERROR and _is_loading() and is_script_file(record.pathname):
-            message = record.levelname
-            with contextlib.suppress(Exception):  # logging reports a wrong format itself
-                message = record.getMessage()
-            recorder.evidence.note_script_error(message)
-        return record
 
-    logging.setLogRecordFactory(make_and_note)
+def _note_logged_error(record: logging.LogRecord) -> None:
+    if record.levelno >= logging.ERROR and _is_loading() and is_script_file(record.pathname):
+        message = record.levelname
+        with contextlib.suppress(Exception):  # logging reports a wrong format itself
+            message = record.getMessage()
+        recorder.evidence.note_script_error(message)
 
 
 def _is_loading() -> bool:

@@ -1,11 +1,13 @@
-"""Redacts what log handlers write, wherever they write it."""
+"""Wrappers of Python's logging: they observe its records, and redact what handlers write."""
 
 import functools
 import logging
+from collections.abc import Callable
+from typing import Any
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.streams import redact_writes
-from swarmproof.load.locust_adapter.patches import wrap
+from swarmproof.load.locust_adapter.patches import Function, around, wrap
 
 
 @functools.cache
@@ -18,3 +20,16 @@ def redact_streams(*names: str) -> None:
     """Redact these streams of `sys`, and the output of every log handler. Idempotent."""
     redact_writes(*names)
     redact_logs()
+
+
+def observe_log_records(observe: Callable[[logging.LogRecord], None]) -> None:
+    """Call `observe` with the records of every logger.
+
+    A handler would miss loggers that do not propagate, and disable the script's `basicConfig`.
+    """
+
+    @around(logging.Logger, "makeRecord")
+    def make_record(original: Function, *arguments: Any, **named: Any) -> logging.LogRecord:
+        record: logging.LogRecord = original(*arguments, **named)
+        observe(record)
+        return record
