@@ -35,6 +35,10 @@ LOOK_EVERY_S: Final = 0.25
 # While no more than this have come from one look to the next, each is recorded alone; so many before each poll.
 FEW_IN_A_LOOK: Final = 500
 FEW: Final = 8
+# Above this many in a look, they are recorded only once in each interval. Code that runs once after a sleep finds the
+# processor's caches cold, and takes about three times as long.
+SPARSE_IN_A_LOOK: Final = 100
+GROUP_INTERVAL_NS: Final = int(LOOK_EVERY_S * NS_PER_S) * FEW // FEW_IN_A_LOOK
 # Locust's tables and our records are read once a second, and the recorder asks for what there is before that. Only
 # large batches are handed on in between, so that none takes longer than some milliseconds at the highest rates.
 LARGE: Final = 2_500
@@ -209,6 +213,7 @@ class Statistics:
         self._before_poll = before_poll(loop, ref=False, priority=-2)
         self._alone = 0  # requests that were recorded alone since the last look
         self._come = 0  # all that had come until then
+        self._group_interval_ns = self._next_group_ns = 0
         recorder.gatherers.add(self)
         environment.events.reset_stats.add_listener(self._on_reset)
         environment.events.spawning_complete.add_listener(self._on_spawned)
@@ -256,18 +261,22 @@ class Statistics:
                 self._before_poll.stop()
             elif not self._before_poll.active:
                 self._before_poll.start(self._record_few)
-        self._come, self._alone = come, 0
+        self._group_interval_ns = GROUP_INTERVAL_NS if come - self._come > SPARSE_IN_A_LOOK else 0
+        self._come, self._alone, self._next_group_ns = come, 0, 0
         self._looks += 1
         if self._looks >= LOOKS_AT_MOST or any(len(tally.returned) >= LARGE for tally in self._tallies.values()):
             self._go_on(self.parts())
 
     def _record_few(self) -> None:
-        if somebody_is_awaited():
+        now_ns = monotonic_ns()
+        if now_ns < self._next_group_ns or somebody_is_awaited():
             return
         left = FEW
         for tally in self._tallies.values():
             if tally.returned:
                 left -= tally.record_few(left)
+        if 0 < left < FEW:  # otherwise there was nothing to record, or more is waiting
+            self._next_group_ns = now_ns + self._group_interval_ns
         self._alone += FEW - left
         if self._alone > FEW_IN_A_LOOK:
             self._before_poll.stop()

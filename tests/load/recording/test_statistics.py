@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from locust.env import Environment
 
 from swarmproof.load.recording import statistics
-from swarmproof.load.recording.statistics import FEW, FEW_IN_A_LOOK, Statistics, Tally
+from swarmproof.load.recording.statistics import FEW, FEW_IN_A_LOOK, SPARSE_IN_A_LOOK, Statistics, Tally
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
@@ -103,6 +103,22 @@ def test_a_burst_at_a_low_rate_is_recorded_alone_a_few_at_a_time(
     gathered._look()
     add(tally, 4 * FEW + 1)
     await_in_locusts_table(environment, 4 * FEW + 1)
+
+
+@pytest.mark.parametrize(("before", "waiting"), [(SPARSE_IN_A_LOOK, 0), (SPARSE_IN_A_LOOK + 1, 2)])
+def test_at_medium_rates_they_are_recorded_in_groups(environment, monkeypatch, before, waiting):
+    monkeypatch.setattr(statistics, "LOOK_EVERY_S", 3600)
+    monkeypatch.setattr(statistics, "GROUP_INTERVAL_NS", 3600 * 10**9)
+    gathered, tally = a_tally(environment)
+    add(tally, before)
+    gathered.flush()
+    gathered._look()
+    for _ in range(3):
+        add(tally, 1)
+        gevent.sleep(0.001)
+    assert tally.waiting() == waiting
+    gathered._look()
+    await_in_locusts_table(environment, before + 3)
 
 
 def test_at_high_rates_they_are_kept_together(environment: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
