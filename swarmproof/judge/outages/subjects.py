@@ -52,9 +52,20 @@ class Requests:
         self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
 
     def working(self, until: int) -> list[str]:
-        """Return the names with responses, without those that only failed and did so before this second too."""
+        """Return the names with responses, without those that only failed and did so before this second too.
+
+        Names that are examined together count as one, since a URL with a random id is new in every request.
+        """
         latency, names = self.latency, self._answered or self.names
-        return [name for name in names if latency.outcomes(name)[OK] or not any(latency.outcomes(name, None, until))]
+        grouped = {name for members in self.subjects.values() for name in members}
+        broken = {
+            name
+            for members in (*self.subjects.values(), *([name] for name in names if name not in grouped))
+            if not any(latency.outcomes(member)[OK] for member in members)
+            and any(any(latency.outcomes(member, None, until)) for member in members)
+            for name in members
+        }
+        return [name for name in names if name not in broken]
 
     def expects_outages(self, name: str) -> bool:
         """Whether the user tolerates outages of this name that end."""

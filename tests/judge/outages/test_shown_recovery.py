@@ -96,3 +96,13 @@ def test_a_silence_passes_a_limit_only_if_it_is_expected(
     world = World(0, 20).breaks("vanishes", 6, 12).users("sdk ask", 2, lambda: 0.2)
     world.facts["tolerate"] = tolerate
     assert holds(world.kill(6, 12) if is_planned else world, limit_s) is expected
+
+
+@pytest.mark.parametrize(("outcomes", "verdict"), [("x" * 40, "valid"), ("+" * 10 + "x" * 30, "invalid")])
+def test_urls_with_random_ids_share_their_baseline(outcomes, verdict):
+    world = World(0, 40).kill(10, 11)
+    for number in range(5):
+        replay(world, "GET /", "+" * 10 + "x" + "+" * 29)
+        for second, outcome in enumerate(outcomes):
+            replay(world, f"GET /items/{second}{number}", " " * second + outcome)
+    assert checked(world.case()).verdict == verdict
