@@ -83,7 +83,8 @@ def _end_in_time(environment: Any) -> None:
                 f"the run time of {run_time_s:g} s ended the load before the shape {type(shape).__name__} had ended; "
                 "any later stages did not run"
             )
-            append_observation(extension.run, Observation(EARLY_END, "", text))
+            step = "raise the run time or leave it out to run the whole shape, or add --tolerate early-end"
+            append_observation(extension.run, Observation(EARLY_END, "", text, next_step=step))
         greenlet.kill(block=False)  # Locust waits for it, and then ends the load
 
     @environment.events.test_start.add_listener  # type: ignore[untyped-decorator]
