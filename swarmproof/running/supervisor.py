@@ -17,6 +17,7 @@ from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.deadline import Deadline, recovery_deadline
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.records.run.faults import FaultRecord, append_fault
@@ -143,16 +144,15 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             link_control=self.link_control,
             operations=lambda: int(self.progress.get("count", 0)),
             commands=self.commands,
-            successes=self._successes,
+            successes=lambda: self.request_counts().ok,
             wiring=self._services.wiring,
         )
 
-    def _successes(self) -> int:
-        return sum(
-            one["count"] - one["failed"] - one["unknown"]
-            for one in self.progress.get("operations", {}).values()
-            if not one.get("is_connection_attempt")
-        )
+    def request_counts(self) -> Counts:
+        """Count the load's requests so far. A connection attempt counts only if it failed."""
+        rows = self.progress.get("operations", {}).values()
+        ok = sum(row["count"] - row["failed"] - row["unknown"] for row in rows if not row.get("is_connection_attempt"))
+        return Counts(ok, sum(row["failed"] + row["unknown"] for row in rows))
 
     def begin_records(self, run: RunDirectory) -> None:
         """Heal all faults, and record later faults and probe operations in `run`."""

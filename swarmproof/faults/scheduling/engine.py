@@ -107,6 +107,7 @@ class FaultEngine:
         self._load_start_ns: int | None = None
         #: Returns why scheduled faults must wait, or "".
         self.hold: Callable[[], str] = str
+        self._has_held = False
         self._scheduler: threading.Thread | None = None
         self._waiting: list[threading.Thread] = []
 
@@ -259,7 +260,7 @@ class FaultEngine:
                 refused = self._in_the_way_of(spec.selection) if is_live else ""
                 try:
                     choice = self._choose(spec, rng)
-                    reason = ("" if is_live else self.hold()) or self._not_yet(record.target, choice)
+                    reason = ("" if is_live else self._why_held()) or self._not_yet(record.target, choice)
                     if is_planned_kill and reasons and not reason and resumption.is_pending(choice.cluster):
                         reason = "no request had succeeded again"
                 except NotNow as error:
@@ -281,6 +282,12 @@ class FaultEngine:
                 record.error = f"waited {show_s(time.monotonic() - began)} without success because {reason}"
                 return None
             self._ending.wait(LOOK_AGAIN_S)
+
+    def _why_held(self) -> str:
+        if (reason := self.hold()) and not self._has_held:
+            self._has_held = True
+            self._say(f"faults are delayed because {reason}")
+        return reason
 
     def _hit_by(self, spec: FaultSpec) -> Sequence[Target]:
         return hit_by(spec.selection, self._targets) if CATALOGUE[spec.kind].hits_members else ()

@@ -50,7 +50,7 @@ class ReadPhase:
     ) -> None:
         self._run, self._supervisor, self._fleet, self._say = run, supervisor, fleet, supervisor.say
         self._stop_timeout_s = stop_timeout_s
-        self._lines_shown, self._has_held, self._ends_early = 0, False, False
+        self._lines_shown, self._ends_early = 0, False
         self._has_reached_stores = False
         self._late_nodes: dict[str, list[str]] | None = None
         self._result: dict[str, Any] | None = None
@@ -66,11 +66,7 @@ class ReadPhase:
     def why_faults_wait(self) -> str:
         """Return why scheduled faults must be delayed, or "". The fault engine's threads call it."""
         status = ReadStatus.read(self._run)
-        reason = status.hold if status and time.monotonic() < status.hold_until_s else ""
-        if reason and not self._has_held:
-            self._has_held = True
-            self._say(f"faults are delayed because {reason}")
-        return reason
+        return status.hold if status and time.monotonic() < status.hold_until_s else ""
 
     @property
     def is_ready(self) -> bool:

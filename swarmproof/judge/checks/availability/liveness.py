@@ -97,7 +97,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
         verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
     else:
-        verdict, reason = UNKNOWN, "no previously successful request got a response after the last fault"
+        verdict, reason = UNKNOWN, "no request name succeeded both before the faults and after them"
         later = Advised(reason, "inject the fault later, when requests have succeeded", in_full=reason)
         reason = _undecided(case, reason) if by_name else later
         observations += [Observation(UNPROVEN_RECOVERY, "", reason)] if by_name else []
