@@ -116,9 +116,11 @@ def expand(
 
 def _nodes(name: str, target: Referable, addresses: str) -> Iterator[dict[str, str]]:
     names = dict(enumerate((member.name for member in getattr(target, "members", ())), 1))
+    further: Mapping[str, list[int]] = getattr(target, "further_ports", {})
     for number, address in enumerate(addresses.split(","), 1):
         host, _, port = address.rpartition(":")
-        yield {"n": str(number), "name": names.get(number, f"{name}{number}"), "host": host, "port": port}
+        values = {"n": str(number), "name": names.get(number, f"{name}{number}"), "host": host, "port": port}
+        yield values | {key: str(ports[number - 1]) for key, ports in further.items()}
 
 
 def parse_reference(key: str, names: Collection[str]) -> Reference | None:

@@ -104,7 +104,7 @@ def test_placeholders_and_references(tmp_path: Path) -> None:
         "leader": "log:leads",
         "host": "x://{nodes}/d",
     }
-    app = {"command": "sh -c 'echo {db.url} {db.port} {db.nodes:{name}}; sleep 99'", "ready": "log:n3"}
+    app = {"command": "sh -c 'echo {db.url} {db.port} {db.nodes:{name}={port2}}; sleep 99'", "ready": "log:n3"}
     with supervisor(tmp_path, app=app, db=db) as running:
         running.start()
         nodes = {node.name: node for node in running.clusters[0].members}
@@ -116,7 +116,8 @@ def test_placeholders_and_references(tmp_path: Path) -> None:
         assert (tmp_path / "joined").read_text() == "1={},2={},3={}\n".format(*ports)
         url = "x://127.0.0.1:{},127.0.0.1:{},127.0.0.1:{}/d".format(*ports)
         leader = nodes[(tmp_path / "leader").read_text()]
-        assert running.targets[0].members[0].process.last_lines() == [f"{url} {leader.port} db-n1,db-n2,db-n3"]
+        further = ",".join(f"{name}={conf['own']}" for name, conf in seen.items())
+        assert running.targets[0].members[0].process.last_lines() == [f"{url} {leader.port} {further}"]
 
 
 @pytest.mark.parametrize("nodes", [1, pytest.param(25, marks=pytest.mark.extended)])

@@ -104,7 +104,8 @@ class CommandCluster(CommandTarget, OwnCluster):
         }
 
     @cached_property
-    def _further_ports(self) -> dict[str, list[int]]:
+    def further_ports(self) -> dict[str, list[int]]:
+        """For each of `port2` to `port9` that its texts use, the port of each node."""
         return {key: free_ports(self._count) for key in sorted(port_keys(self._texts) - {"port"})}
 
     @cached_property
@@ -122,7 +123,7 @@ class CommandCluster(CommandTarget, OwnCluster):
         }
 
     def _own(self, one: Instance) -> dict[str, str]:
-        return super()._own(one) | {key: str(ports[one.number - 1]) for key, ports in self._further_ports.items()}
+        return super()._own(one) | {key: str(ports[one.number - 1]) for key, ports in self.further_ports.items()}
 
     def _shared_ports(self, one: Instance) -> list[int]:
         return [int(self._own(one)[key]) for name in (NODES, OTHERS) for key in listed_ports(name, self._texts)]
