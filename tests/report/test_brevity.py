@@ -69,6 +69,13 @@ def test_unnamed_urls_are_complete_only_in_the_details(tmp_path, monkeypatch):
     assert printed(contents).count(f"\n{names[0][:-1]}") == len(names)
 
 
+def test_urls_that_each_failed_once_do_not_displace_a_busy_name(tmp_path):
+    contents = killed(tmp_path)
+    (busy,) = contents.latency.operations()
+    contents = with_requests(contents, {f"GET /missing/{number}": FAILED for number in range(100)})
+    assert f"\n{busy} " in printed(contents)
+
+
 def test_a_recovery_names_the_requests_that_it_does_not_cover(tmp_path):
     contents = killed(tmp_path)
     assert recovery_text(contents) == "every request worked again after 4.1 s"

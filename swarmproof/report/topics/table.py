@@ -14,6 +14,8 @@ COLUMNS: Final = (
 _CELL: Final = 9
 #: The table and the summary then fit on one tall screen.
 MAX_ROWS: Final = 30
+#: So many of them are kept for the busiest names, which URLs that each failed once would displace.
+_BUSIEST: Final = 20
 
 
 def cells(summary: Summary) -> list[str]:
@@ -42,13 +44,14 @@ def table_lines(summaries: Sequence[Summary]) -> list[str]:
 
 
 def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
-    """Without `--details`, names are shortened, and only those with the most failures, then requests, have a row."""
+    """Without `--details`, names are shortened, and only the busiest and those with the most failures have a row."""
     rows = [store.summary(name) for name in store.operations()]
     total = [store.summary()] if with_total and rows[1:] else []
     if wants_details() or not rows:
         return table_lines(rows + total)
-    ranked = sorted(rows, key=lambda row: (row.failed + row.unknown, row.count), reverse=True)
-    omitted = {row.operation for row in ranked[MAX_ROWS:]}
+    others = sorted(rows, key=lambda row: row.count, reverse=True)[_BUSIEST:]
+    others.sort(key=lambda row: row.failed + row.unknown, reverse=True)
+    omitted = {row.operation for row in others[MAX_ROWS - _BUSIEST :]}
     shown = [row for row in rows if row.operation not in omitted] + total
     lines = aligned([COLUMNS, *([short_name(name), *figures] for name, *figures in map(cells, shown))])
     if omitted:
