@@ -233,7 +233,9 @@ class _Writer:
         if problem := self._problem(TEST):
             parts = [self._because("ended early" if self._result.fatal_exit else "not sound", problem), died]
         elif answer.value is Value.YES:
-            flaws = " and ".join(filter(None, [died, "too short to show the recovery" * self._is_too_short()]))
+            is_empty = any(found.kind in NEVER_WORKED for found in self._decision.problems)
+            short, empty = "too short to show the recovery" * self._is_too_short(), "the load never worked" * is_empty
+            flaws = " and ".join(filter(None, [died, empty or short]))
             parts = [f"sound, but {flaws}" if flaws else "sound"]
         else:
             parts = [answer.sentence, died]

@@ -5,6 +5,7 @@ did not do what it was written for: unknown. What follows from a request that a 
 """
 
 from collections import Counter
+from collections.abc import Collection
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -14,7 +15,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import protocol
 from swarmproof.judge.checks.availability.outages import of_impacts
-from swarmproof.judge.kinds import NEVER_WORKED
+from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import RULES
 from swarmproof.judge.outages.reconnects import Omission
@@ -98,17 +99,15 @@ def check(case: Case) -> Check | None:
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", in_full=reason), evidence)
-    return (
-        _blame_requests(result, case)
-        if all(what.after_loss.total() == what.count for what in raised.values())
-        else result
-    )
+    follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
+    # Without a connection, `on_connect` has never stored what the tasks need.
+    return _blame_requests(result, case, NEVER_WORKED if follow_failures else {NO_CONNECTION})
 
 
-def _blame_requests(result: Check, case: Case) -> Check:
-    """Each exception followed a failed request. If none ever succeeded, that is the cause."""
+def _blame_requests(result: Check, case: Case, kinds: Collection[str]) -> Check:
+    """If the load has one of these reasons for never working, that is the cause of the exceptions."""
     replies = protocol.check(case)
-    cause = next((found for found in replies.findings if found.kind in NEVER_WORKED), None) if replies else None
+    cause = next((found for found in replies.findings if found.kind in kinds), None) if replies else None
     return stating(result, kind=cause.kind, sentence=cause.sentence) if cause else result
 
 

@@ -58,7 +58,9 @@ def check(case: "Case") -> Check:
             if why := result.weakness:
                 weak.append(Observation(WEAK_THRESHOLD, limit.operation or "", f"the threshold {limit} {why}"))
     if code := load.chosen_exit_code:
-        results.append((_OWN, Result(code, False, f"the locustfile failed the test: it set exit code {code}")))
+        text = f"the locustfile failed the test: it set exit code {code}"
+        step = "see in the script's output and code why it set process_exit_code"
+        results.append((_OWN, Result(code, False, Advised(text, step, in_full=text))))
     omitted = (*skipped, *(result.omission for _, result in results if result.omission))
     if not results:
         return Check(NAME, NOT_APPLICABLE, "; ".join(skipped) or "the plan has no thresholds", not_checked=omitted)

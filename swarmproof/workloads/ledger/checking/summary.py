@@ -67,7 +67,7 @@ def with_finding(audit: Audit, conclusion: Conclusion, check: Check) -> Check:
     if check.verdict != INVALID or check.findings:
         return check
     if LOST in found and (ledger.follows or ledger.within_s):
-        step = "store accepted work durably and resume it after a crash, or raise within= if it is only slow"
+        step = "keep accepted work durably until it is done, or raise within= if it is only slow"
         return stating(check, next_step=step)
     if found <= {LOST, DUPLICATED, kinds.STALE_READS}:
         return check
