@@ -89,6 +89,7 @@ class HttpRecording(Recording):
                 self.breaker.failed(getattr(failure, "text", "") or type(failure).__name__)
         if failure is not None:
             self._note_failure(failure)
+            recorder.evidence.note_failed_status(self.operation(name), response.status_code)
         outcome = FAILED if failure is not None else OK if response.status_code else NO_RESPONSE
         self._record(self.operation(name), *times, outcome)
         add_time(self._first_byte_metric(name), response.first_byte_ns)

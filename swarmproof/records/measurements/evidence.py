@@ -167,6 +167,8 @@ class Evidence:
         self.acknowledged_by: Counter[str] = Counter()
         #: Ledger -> the monotonic second of its last acknowledged write. A load without a run time waits for one.
         self.last_writes: dict[str, int] = {}
+        #: Operation -> how many of its failures had a 4xx status.
+        self.client_errors: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.
         self.diverted: Counter[str] = Counter()
         self.diverted_to: dict[str, set[str]] = {}
@@ -261,6 +263,11 @@ class Evidence:
     def note_write(self, ledger: str) -> None:
         self.last_writes[ledger] = time.monotonic_ns() // NS_PER_S
 
+    def note_failed_status(self, operation: str, status: object) -> None:
+        """A request has failed with this HTTP status, if it has one."""
+        if isinstance(status, int) and 400 <= status < 500:
+            _count_bounded(self.client_errors, {operation: 1})
+
     def count_diversion(self, operation: str, path: str = "") -> None:
         _count_bounded(self.diverted, {operation: 1})
         self._note_diversion(operation, path)
@@ -294,7 +301,7 @@ class Evidence:
             ]
         if delayed := [[*place, raised.delayed] for place, raised in self.raised.items() if raised.delayed]:
             taken["raised_later"] = delayed
-        for name in ("refused", "idle", "destinations", "acknowledged_by"):
+        for name in ("refused", "idle", "destinations", "acknowledged_by", "client_errors"):
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
@@ -349,6 +356,7 @@ class Evidence:
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
         _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
+        _count_bounded(self.client_errors, _counts(taken.get("client_errors", {})))
         _count_bounded(self.diverted, _counts(taken.get("diverted", {})))
         for operation, paths in taken.get("diverted_to", {}).items():
             for path in _names(paths):

@@ -19,7 +19,7 @@ from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.invariants import VIOLATED
-from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, NOT_RECONNECTED, SETUP_NOT_REPEATED
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, NOT_RECONNECTED, SCRIPT_EXCEPTION, SETUP_NOT_REPEATED
 from tests.judge.outages.test_impact import Load, between
 
 CALL, DIAL, LOGIN, TICK = "rpc call", "rpc connect", "rpc login", "rpc push tick"
@@ -203,6 +203,24 @@ def test_a_load_that_never_worked_has_its_error_as_the_only_problem(dial, kind, 
     assert (problem.kind, problem.effect, problem.next_step) == (kind, UNKNOWN, default_next_step(kind, UNKNOWN))
     assert problem.sentence.endswith("Forbidden")
     assert awaited(case.outages.requests, case.faults) is None
+
+
+@pytest.mark.parametrize(("dial", "kind"), [(FAILED, NO_CONNECTION), (OK, SCRIPT_EXCEPTION)])
+def test_exceptions_before_any_request_are_the_cause_only_with_a_connection(dial, kind):
+    load = Session(faults=()).at(DIAL, [0], dial)
+    load.facts["load"]["errors"] = [{"error": "bad handshake", "count": 10}]
+    load.evidence.add_raised(Place(False, "AttributeError", "load.py:9", "task"), "token", None)
+    assert verdict_of(load.case()).decision.problems[0].kind == kind
+
+
+@pytest.mark.parametrize(
+    ("status", "faults", "verdict"), [(429, (), UNKNOWN), (503, (), INVALID), (401, ((5, 8),), INVALID)]
+)
+def test_lasting_client_errors_convict_the_server_only_after_a_fault(status, faults, verdict):
+    load = Session(faults=faults).at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
+    for _ in range(200):
+        load.evidence.note_failed_status(CALL, status)
+    assert verdict_of(load.case()).decision.verdict == verdict
 
 
 def test_a_fault_before_the_first_request_may_be_why_none_worked():

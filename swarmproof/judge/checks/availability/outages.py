@@ -175,6 +175,12 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             text = Advised(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
         elif cause := _script_cause(case, incident):
             text += f", but {cause.omission.value}"
+        elif not incident.has_ended and _was_only_rejected(case, incident):
+            text = Advised(
+                f"{in_words(name)} had worked, and was then rejected with a 4xx status until the load ended",
+                "if that is intended, as at a rate limit, lower the load or add "
+                f"--tolerate 'unrecovered{{{name}}}'; otherwise check the script's login and data",
+            )
         elif not incident.has_ended:
             # A later fault has a deadline of its own, so its time does not count.
             pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > incident.end_s)
@@ -195,6 +201,16 @@ def _describe(incident: Incident) -> str:
     if incident.has_ended:
         return f"{name} had an outage: it {incident.symptom}"
     return f"{name} had worked, then {incident.symptom}, and had not recovered when the load ended"
+
+
+def _was_only_rejected(case: Case, incident: Incident) -> bool:
+    """Whether, before any fault, the server blamed the client for every failure. Only the user knows who is right."""
+    if incident.symptom != FAILED or any(impact.begin_s <= incident.first_s for impact in case.impacts):
+        return False
+    requests = case.outages.requests
+    names, latency = requests.subjects.get(incident.name, [incident.name]), requests.latency
+    failed = sum(sum(latency.outcomes(name)[1:3]) + latency.without_response[name] for name in names)
+    return 0 < failed <= sum(latency.evidence.client_errors[name] for name in names)
 
 
 def _script_cause(case: Case, incident: Incident) -> ScriptCause | None:

@@ -91,6 +91,8 @@ class OthersRequests:
         note_loss(getcurrent(), now_ns if exception else None)
         if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
             recorder.evidence.refused[shortage] += 1
+        if exception:
+            recorder.evidence.note_failed_status(operation, getattr(response, "status_code", None))
         if Diversions.are_counted and not exception and response is not None and (place := diversion_of(url, response)):
             recorder.evidence.count_diversion(operation, place)
         outcome = FAILED if exception else OK
