@@ -59,7 +59,9 @@ KINDS: Final[dict[str, Kind]] = {
     NO_CONNECTION: Kind(
         REPLIES, "", "check the login, and the scheme (such as tcp:// or ws://), port and path of `host`"
     ),
-    NO_SUCCESS: Kind(REPLIES, "", "check `host`, the login, and the requests' paths or methods against that error"),
+    NO_SUCCESS: Kind(
+        REPLIES, "", "check that the server runs, and compare `host`, the login and the requests with that error"
+    ),
     "linearizability": Kind(REPLIES, "read from the leader, or set `claims` to what the store promises", _SIMPLER),
     "sequential": Kind(REPLIES, 'read from the leader, or set claims = "no lost writes"', _SIMPLER),
     "values": Kind(REPLIES, _EXAMPLE, "add a task that reads"),

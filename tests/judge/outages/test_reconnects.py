@@ -223,6 +223,14 @@ def test_lasting_client_errors_convict_the_server_only_after_a_fault(status, fau
     assert verdict_of(load.case()).decision.verdict == verdict
 
 
+@pytest.mark.parametrize("status", [401, 500])
+def test_the_next_step_after_a_restart_depends_on_whom_the_server_blames(status):
+    load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
+    for _ in range(170):
+        load.evidence.note_failed_status(CALL, status)
+    assert ("4xx" in liveness.check(load.case()).reason.next_step) == (status == 401)
+
+
 def test_a_fault_before_the_first_request_may_be_why_none_worked():
     load = Session().at(CALL, range(6, 25), FAILED)
     load.facts["load"]["errors"] = [{"error": "reset", "count": 190}]

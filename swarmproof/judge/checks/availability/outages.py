@@ -98,6 +98,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
         after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
         seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after the heal"
         step = "see in the server's log why it still fails"
+        if _are_rejected(case, [name for name, other in impact.outages.items() if other in alike], impact.deadline_s):
+            step = "they get a 4xx status: keep the logins and data that they need, or let the script log in again"
         if all(other.stuck_since_s is not None for other in alike):
             seen = f"requests sent before the heal were still unanswered {after_s:.0f} s after it"
             step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
@@ -207,9 +209,16 @@ def _was_only_rejected(case: Case, incident: Incident) -> bool:
     """Whether, before any fault, the server blamed the client for every failure. Only the user knows who is right."""
     if incident.symptom != FAILED or any(impact.begin_s <= incident.first_s for impact in case.impacts):
         return False
-    requests = case.outages.requests
-    names, latency = requests.subjects.get(incident.name, [incident.name]), requests.latency
-    failed = sum(sum(latency.outcomes(name)[1:3]) + latency.without_response[name] for name in names)
+    return _are_rejected(case, [incident.name])
+
+
+def _are_rejected(case: Case, subjects: Sequence[str], since_s: float = 0) -> bool:
+    """Whether these have had as many 4xx statuses as they have failures since then."""
+    latency, members = case.outages.requests.latency, case.outages.requests.subjects
+    names = [name for subject in subjects for name in members.get(subject, [subject])]
+    failed = sum(
+        sum(latency.outcomes(name, int(since_s) or None)[1:3]) + latency.without_response[name] for name in names
+    )
     return 0 < failed <= sum(latency.evidence.client_errors[name] for name in names)
 
 
