@@ -109,6 +109,8 @@ class Entrances:
             yield f"{{{name}:{port}}} is {way.address}, {what} the Service {name}"
         if self._relay and not self._relay.is_used:
             self._relay.close()
+            if self._relay.has_started:
+                yield "the relay pod was not needed, and is removed"
         if self.url:
             self.ingress_way = wait_for(
                 partial(self._find_ingress, deadline if self._definition.is_fresh else patience)

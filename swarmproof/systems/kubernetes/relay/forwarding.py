@@ -50,6 +50,10 @@ class Relay:
         self.obstacle = "the plan has `relay = false`" if definition.relay is False else ""
 
     @property
+    def has_started(self) -> bool:
+        return self._session is not None
+
+    @property
     def is_used(self) -> bool:
         return bool(self._listeners)
 
