@@ -44,6 +44,7 @@ command = {command}
 _GUESS: Final = (
     "port {port} is a guess; correct `ready` and the host in the plan, or pass the server {{port}} and set `port`"
 )
+_WEBSOCKET_GUESS: Final = "`host` assumes a WebSocket at /; add its path, or use tcp:// for a server without WebSocket"
 _FAULT: Final = """\
 [[fault]]
 kind = "kill"
@@ -89,7 +90,10 @@ def write_plan(locustfile: Path, command: str | None, host: str | None, output: 
 def warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
     """What the user must check in the plan. Errors: NewFilesError."""
     server = _find_server(locustfile, command, host)
-    return _GUESS.format(port=server.port) if command and server.is_guessed else None
+    warnings = [_GUESS.format(port=server.port)] if command and server.is_guessed else []
+    if command and not (host or host_in(locustfile)) and (server.host or "").startswith("ws://"):
+        warnings.append(_WEBSOCKET_GUESS)
+    return "; ".join(warnings) or None
 
 
 def write_new(output: Path, text: str) -> None:
