@@ -116,6 +116,13 @@ def test_repeated_log_lines_are_folded_and_a_printed_table_is_not(tmp_path):
     assert lines == [*logged[:2], *(f"{line} (10 times so far)" for line in logged[18:20]), *table]
 
 
+def test_printed_lines_that_alternate_are_folded_too(tmp_path):
+    log, shown = tmp_path / "log", []
+    log.write_text(f"{MARK}update failed\n{MARK}delete failed\n" * 500)
+    ScriptOutput([log], shown.append).show_new()
+    assert shown[0].count("update failed") == 11
+
+
 @pytest.mark.parametrize(("role", "columns"), [("", ["name"]), ("leader", ["name", "role"])])
 def test_the_table_of_targets_has_no_empty_column(role, columns):
     table = targets_table([{"name": "n1", "role": role, "term": None}, {"name": "n2"}])

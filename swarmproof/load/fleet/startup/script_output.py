@@ -26,6 +26,8 @@ _HOST_MARK: Final = "host  "
 MAX_BYTES: Final = 128 * 1024
 #: So many different lines are counted at a time.
 _MAX_COUNTED: Final = 10_000
+#: A line that is printed so often is no row of a table, even if other lines come between.
+_MAX_EQUAL_ROWS: Final = 10
 #: What Locust's log format begins with.
 _LOG_TIME: Final = re.compile(rf"^{MARK}\[\d{{4}}-[-\d :,]+\] ")
 
@@ -112,16 +114,16 @@ class ScriptOutput:
     def _folded(self, lines: Iterable[str], path: Path) -> Iterator[str]:
         """Show a repeated line the 1st, 10th, 100th, ... time.
 
-        A printed line is a repeat only directly after itself, because a script's own tables may have equal rows.
+        A script's own tables may have equal rows, so a printed line is at first a repeat only directly after itself.
         """
         for line in lines:
             text, is_logged = _LOG_TIME.subn("", line)
             if len(self._counts) >= _MAX_COUNTED:
                 self._counts.clear()
-            may_repeat = is_logged or (line == self._previous and line.removeprefix(MARK).strip())
-            times = self._counts[hash(text)] = self._counts[hash(text)] + 1 if may_repeat else 1
-            self._previous = line
-            if times == 1:
+            self._counts[hash(text)] += 1
+            times, is_next, self._previous = self._counts[hash(text)], line == self._previous, line
+            is_repeat = times > 1 and (is_logged or is_next or times >= _MAX_EQUAL_ROWS)
+            if not (is_repeat and line.removeprefix(MARK).strip()):
                 yield line
             elif str(times).rstrip("0") == "1":
                 yield f"{line} ({times} times so far)"
