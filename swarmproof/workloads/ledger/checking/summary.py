@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from swarmproof.core.advice import prefixed
+from swarmproof.core.advice import Advised, prefixed
 from swarmproof.judge.checker import examined_of
 from swarmproof.judge.kinds import LOST_WRITES, UNREAD_DATA
 from swarmproof.judge.run_events import Ints
@@ -19,7 +19,7 @@ from swarmproof.workloads.ledger.checking import findings as kinds
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, entries
 from swarmproof.workloads.ledger.checking.findings import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, Step
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, ReadProblem, Step
 
 #: The names of counterexamples.
 _NAMES: Final = {
@@ -31,6 +31,9 @@ _NAMES: Final = {
     kinds.WRONG_CONTENTS: "wrong contents",
     kinds.REFUSED_EDITS: "refused edit",
 }
+_CORRECT_THE_READER: Final = (
+    "correct the reader; it does not run on_start, so any login belongs in login= or on_connect"
+)
 
 
 def as_check(audit: Audit, conclusion: Conclusion) -> Check:
@@ -63,6 +66,9 @@ def with_finding(audit: Audit, conclusion: Conclusion, check: Check) -> Check:
     """State what the judge cannot tell from the counts of lost and duplicated writes, which it words itself."""
     ledger, found = audit.ledger, {kind for kind, proven in conclusion.proven.items() if proven}
     if check.verdict == UNKNOWN and audit.tally is None:
+        is_unproved = ledger.read_problem is ReadProblem.PROOF_FAILED and ledger.resource is None
+        if is_unproved and not Advised.of(check.reason, check.next_step).next_step:
+            check = stating(check, next_step=_CORRECT_THE_READER)
         return stating(check, kind=UNREAD_DATA, subject=ledger.follows or audit.name)
     if check.verdict != INVALID or check.findings:
         return check
