@@ -23,6 +23,7 @@ RETRY_PAUSES_S: Final = (0.1, 0.4)
 #: The server has not acted; and it may have, so that a second create or DELETE could concern another object.
 _BUSY: Final = (429, 503)
 _FAILING: Final = (500, 502, 504)
+_NEEDS_ETAG: Final = (412, 428)
 
 
 @dataclass
@@ -148,11 +149,11 @@ class Objects:
             reply = self.get(path)
         return reply
 
-    def delete(self, path: str) -> Exchange:
+    def delete(self, path: str, *, is_clean_up: bool = False) -> Exchange:
         request = self.routes.delete.request(self._values[path])
         if not self.routes.can_delete:
             return Exchange(request, 0, "not sent, because of delete=False")
-        reply = self.send(request)
+        reply = delete_current(self.send, request, self.routes.get(path)) if is_clean_up else self.send(request)
         if path in self.alive and ((reply.ok and not self.deletes_in_vain) or reply.status in (404, 410)):
             self.alive.remove(path)
         return reply
@@ -160,9 +161,17 @@ class Objects:
     def clean_up(self) -> list[str]:
         """Return the paths of the objects that remain."""
         for path in list(self.alive):
-            if not self.delete(path).status:
+            if not self.delete(path, is_clean_up=True).status:
                 break
         return list(self.alive)
+
+
+def delete_current(send: Callable[[Request], Exchange], delete: Request, read: Request) -> Exchange:
+    """Send a DELETE, and repeat it with the object's current ETag if the server requires that."""
+    reply = send(delete)
+    if reply.status in _NEEDS_ETAG and (etag := send(read).etag):
+        return send(delete.if_match(etag))
+    return reply
 
 
 def _likely_id(reply: Exchange) -> str:

@@ -15,6 +15,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
+from functools import partial
 from typing import Any, Final, NamedTuple
 from urllib.parse import urljoin, urlsplit
 
@@ -29,6 +30,7 @@ from swarmproof.records.plain_text import printable
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
 from swarmproof.workloads.resources.documents import is_token, leaves, marker, members, name_of
 from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path
+from swarmproof.workloads.resources.own_objects import delete_current
 from swarmproof.workloads.resources.routes import Matcher, Routes
 from swarmproof.workloads.resources.templates import parts_of
 
@@ -385,7 +387,8 @@ class OwnSession:
         self._latest, objects = None, [(own, self._routes[own.item]) for own in self._objects.values()]
         for own, routes in reversed(objects):
             if self._unanswered <= _MAX_UNANSWERED:
-                self.exchange(routes, routes.delete.request({}, path=own.path_for(routes, routes.delete) or "/"))
+                delete = routes.delete.request({}, path=own.path_for(routes, routes.delete) or "/")
+                delete_current(partial(self.exchange, routes), delete, routes.get(own.path))
         # One that cannot be deleted may have gone with its parent, and a DELETE may succeed without effect.
         for own, routes in objects:
             if self._unanswered <= _MAX_UNANSWERED:

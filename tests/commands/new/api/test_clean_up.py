@@ -34,6 +34,21 @@ def lose_edits(app, how) -> None:
     app.description, app.intercept = description(FOLDERS), intercept
 
 
+def test_objects_that_need_their_current_etag_are_deleted(app, tmp_path) -> None:
+    def intercept(method, path, _):
+        key = path.removeprefix(PREFIX)
+        if method == "GET" and key in app.objects:
+            return 200, app.objects[key], {"ETag": f'"{key}"'}
+        is_write = method in ("PATCH", "PUT", "DELETE")
+        return (412, {}) if is_write and app.requests[-1][3].get("If-Match") != f'"{key}"' else None
+
+    app.description, app.intercept, before = description(FOLDERS), intercept, dict(app.objects)
+    with suppress(NewFilesError):
+        new_api(app, tmp_path)
+    assert app.counts["/folders/"]
+    assert app.objects == before
+
+
 def verdict_in(folder):
     (path,) = folder.rglob("verdict.json")
     return json.loads(path.read_text())
