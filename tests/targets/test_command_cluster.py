@@ -17,6 +17,7 @@ from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.systems.command.config import CommandTable
+from swarmproof.systems.command.placeholders import passes_host
 from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError
 from tests.running.test_applications import RUN, supervisor
 from tests.support.components import require_namespaces
@@ -207,3 +208,18 @@ def test_a_program_bound_to_loopback_in_a_namespace(tmp_path: Path, ready: str) 
     assert done.returncode == 3
     assert "{host}" in done.stderr
     assert "waiting for init" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        (["sh", "-c", "exec pen {host}:{port} {db.nodes:{host}:{port} }"], True),
+        (["/bin/bash", "-ec", "cd app && exec ./serve --bind={host}"], True),
+        (["sh", "-c", "exec serve ${host} {port}"], False),
+        (["sh", "-c", "exec python -c 'host = 1; print(f\"{host}:{port}\")'"], False),
+        (["python", "-c", "host = 1; print( {host} )"], False),
+        (["sh", "-c", "echo 'unclosed {host}"], False),
+    ],
+)
+def test_the_words_of_a_shell_script_can_pass_the_host(words, expected):
+    assert passes_host(words) is expected

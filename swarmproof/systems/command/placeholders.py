@@ -1,7 +1,9 @@
 """The instances of a command, and the values of their own placeholders such as `{port}`."""
 
 import re
+import shlex
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -10,6 +12,7 @@ from swarmproof.targets.disks import is_dead
 from swarmproof.targets.references import expand, keys_in
 from swarmproof.targets.runtime.errors import TargetNotStarted
 
+_SHELL = re.compile(r"(\S*/)?\w*sh -\w*c")
 _HOST_ARGUMENT = re.compile(r"(--?[\w.-]+=)?\{host\}|[^\s'\"]*\{host\}:\{port\}[^\s'\"]*")
 _LOCAL_HOST = re.compile(r"(?<![\w.-])(?:127\.0\.0\.1|localhost)(?=:(\d+))")
 
@@ -67,8 +70,13 @@ def data_folder(name: str, data: str | None, texts: Sequence[str], nodes_dir: Pa
 
 
 def passes_host(texts: Sequence[str]) -> bool:
-    """Whether `{host}` is an argument or an address in one of these, rather than part of an inline script."""
-    return any(_HOST_ARGUMENT.fullmatch(text) for text in texts)
+    """Whether `{host}` is an argument or an address in one of these, rather than a variable of an inline script."""
+    words = list(texts)
+    for program, option, script in zip(texts, texts[1:], texts[2:], strict=False):
+        if _SHELL.fullmatch(f"{program} {option}"):  # its variables are written `${host}`
+            with suppress(ValueError):
+                words += shlex.split(script)
+    return any(_HOST_ARGUMENT.fullmatch(word) for word in words)
 
 
 def uses_own_port(name: str, texts: Sequence[str]) -> bool:
