@@ -67,6 +67,13 @@ def name_note(store: LatencyStore, wanted: str | None) -> str:
     return f" ({{{wanted}}} is read as {{{found[0]}}})"
 
 
+def remedy_for_unmeasured(store: LatencyStore, wanted: str | None) -> str:
+    """Return the next step for a limit without a figure. It names a request that contains an unknown name."""
+    is_known = not wanted or find_metric(store, wanted) or find_request(store, wanted)
+    longer = [] if is_known else [name for name in store.operations() if wanted and bare_name(wanted) in name]
+    return f"write a whole name, such as {{{longer[0]}}}" if longer else "limit a name and a period that the run has"
+
+
 def why_ambiguous(operations: Sequence[str], wanted: str) -> str:
     """Ask for the method if requests with several methods have this name; else return ""."""
     found = _matching(operations, wanted)

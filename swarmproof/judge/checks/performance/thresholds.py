@@ -131,7 +131,7 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     remarks = "".join(f" ({text})" for text in _remarks(samples, measured)) if samples else _who_measures(whole, limit)
     if samples is None or measured is None:
         text = f"{limit.left} was not measured{names.name_note(whole, name)}{remarks}"
-        return Result(None, False, Advised(text, "limit a name and a period that the run has", in_full=text))
+        return Result(None, False, Advised(text, names.remedy_for_unmeasured(whole, name), in_full=text))
     text = limit.show(measured, whole) + remarks
     if not limit.holds(measured):
         return Result(measured, False, text)
