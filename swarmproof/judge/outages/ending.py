@@ -99,7 +99,8 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
         return wait(Wait.RELAPSE, list(closing.relapses), cap_s)
     if closing.whole.good and not _has_enough(closing.whole, deadline_s, WANTED):
         return wait(Wait.REQUESTS, (), cap_s)
-    rare = wait(Wait.REQUESTS, list(_lacking(closing, deadline_s, last.bound_s)), min(RARE_WATCH_S, cap_s))
+    lacking = [name for name in _lacking(closing, deadline_s, last.bound_s) if not requests.counts_only_failures(name)]
+    rare = wait(Wait.REQUESTS, lacking, min(RARE_WATCH_S, cap_s))
     return rare if rare.names and not rare.is_capped else None
 
 

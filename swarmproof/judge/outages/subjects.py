@@ -10,7 +10,7 @@ from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
-from swarmproof.records.measurements.roles import Role, is_http
+from swarmproof.records.measurements.roles import LISTEN, Role, is_http
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
 
@@ -66,6 +66,10 @@ class Requests:
             for name in members
         }
         return [name for name in names if name not in broken]
+
+    def counts_only_failures(self, name: str) -> bool:
+        """Whether it is the row of failed waits for pushes, which has no successes even if they work."""
+        return name.partition(" ")[2] == LISTEN and self.latency.evidence.role_of(name) is Role.PUSH
 
     def expects_outages(self, name: str) -> bool:
         """Whether the user tolerates outages of this name that end."""

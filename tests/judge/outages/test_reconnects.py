@@ -186,6 +186,14 @@ def test_pushes_that_end_with_an_error_after_the_restart_have_not_recovered(late
     assert liveness.check(load.case()).verdict == verdict
 
 
+@pytest.mark.parametrize(("name", "is_awaited"), [("rpc listen", False), ("rpc report", True)])
+def test_waits_for_pushes_that_failed_in_the_fault_are_not_awaited(name, is_awaited):
+    load = Session().redial().send(CALL, 10, fails=between(5, 8)).at(TICK, [*range(5), *range(8, 25)])
+    case = load.at(name, [6], FAILED, count=1).case()
+    assert bool(awaited(case.outages.requests, case.faults)) == is_awaited
+    assert any(name in line for line in liveness.check(case).not_checked) == is_awaited
+
+
 @pytest.mark.parametrize(("times", "notes"), [([], 1), ([3], 0)])
 def test_listeners_that_got_nothing_are_listed_as_not_checked(times, notes):
     assert len(protocol.check(Session(faults=()).send(CALL, 4).at(TICK, times).case()).not_checked) == notes

@@ -159,6 +159,7 @@ def _too_rare(case: Case) -> list[str]:
         is_flowing = bool(requests.latency.evidence.streams.flowing_seconds(name))
         if requests.latency.outcomes(name, last.first)[OK] < IN_A_ROW and not is_flowing:
             rare.add(name)
+    rare = {name for name in rare if not requests.counts_only_failures(name)}
     return sorted(rare - {name for name, outage in last.outages.items() if outage.state in (State.FAILS, State.OPEN)})
 
 
