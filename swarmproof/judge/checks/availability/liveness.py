@@ -120,6 +120,9 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     for ledger, was_tried in _open_ledgers(case, impacts) if verdict == VALID else ():
         text = f"writes to {ledger} had not recovered when the load ended"
         text = _undecided(case, text if was_tried else f"no write to {ledger} was sent after the last heal")
+        if was_tried and end_s >= last.deadline_s:
+            step = "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
+            text = Advised(text, f"{step}sold out, add --tolerate 'unrecovered{{{ledger}}}'", in_full=text)
         observations.append(Observation(OPEN_OUTAGE, ledger, text))
         if not accounting.explanation(observations[-1]):
             verdict, reason, brief = UNKNOWN, text, text
