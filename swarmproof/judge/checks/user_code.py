@@ -31,6 +31,7 @@ NAME = "user code"
 #: Places named in the reason, and kept in the evidence.
 _NAMED = 3
 _KEPT = 20
+_CHECK_THE_RESPONSE = "each followed a failed request: check its response before using it, or add --tolerate exceptions"
 
 
 class _Finding(NamedTuple):
@@ -98,8 +99,9 @@ def check(case: Case) -> Check | None:
         doubtful = [finding for finding in found if finding.omission]
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
-    result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", in_full=reason), evidence)
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
+    step = _CHECK_THE_RESPONSE if follow_failures else ""
+    result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", step, in_full=reason), evidence)
     # Without a connection, `on_connect` has never stored what the tasks need.
     return _blame_requests(result, case, NEVER_WORKED if follow_failures else {NO_CONNECTION})
 
@@ -108,7 +110,7 @@ def _blame_requests(result: Check, case: Case, kinds: Collection[str]) -> Check:
     """If the load has one of these reasons for never working, that is the cause of the exceptions."""
     replies = protocol.check(case)
     cause = next((found for found in replies.findings if found.kind in kinds), None) if replies else None
-    return stating(result, kind=cause.kind, sentence=cause.sentence) if cause else result
+    return stating(result, kind=cause.kind, sentence=cause.sentence, next_step="") if cause else result
 
 
 def _violating_outages(case: Case, accounting: Accounting) -> set[range]:

@@ -231,6 +231,16 @@ def test_lasting_client_errors_convict_the_server_only_after_a_fault(status, fau
     assert verdict_of(load.case()).decision.verdict == verdict
 
 
+@pytest.mark.parametrize("follows_failure", [False, True])
+def test_an_exception_after_a_failed_request_has_its_own_next_step(follows_failure):
+    load = Session(faults=()).at(CALL, range(25)).at(CALL, [9], FAILED, count=1)
+    failed_s = load.ns(9) // 10**9 if follows_failure else None
+    load.evidence.add_raised(Place(False, "TypeError", "load.py:9", "task"), "", failed_s)
+    (problem,) = verdict_of(load.case()).decision.problems
+    assert problem.kind == SCRIPT_EXCEPTION
+    assert (problem.next_step == default_next_step(SCRIPT_EXCEPTION, UNKNOWN)) != follows_failure
+
+
 @pytest.mark.parametrize("status", [401, 500])
 def test_the_next_step_after_a_restart_depends_on_whom_the_server_blames(status):
     load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
