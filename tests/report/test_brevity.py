@@ -5,11 +5,13 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
+from swarmproof.judge.answers import Value
 from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.judge.weighing import stating
 from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
 from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer
+from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
 from swarmproof.records.run.existing_clusters import REMOVE, ExistingCluster, write_clusters
 from swarmproof.records.run.load_info import RequestError
@@ -17,6 +19,7 @@ from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.closing import WIDTH
 from swarmproof.report.text.printer import Printer, targets_table
+from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.failures import failures_by_cause
 from swarmproof.report.topics.recovery import recovery_text
 from swarmproof.report.topics.table import MAX_ROWS
@@ -74,6 +77,15 @@ def test_urls_that_each_failed_once_do_not_displace_a_busy_name(tmp_path):
     (busy,) = contents.latency.operations()
     contents = with_requests(contents, {f"GET /missing/{number}": FAILED for number in range(100)})
     assert f"\n{busy} " in printed(contents)
+
+
+@pytest.mark.parametrize(("status", "is_rejected"), [(200, True), (500, False)])
+def test_a_reply_that_the_script_rejected_is_not_called_right(tmp_path, status, is_rejected):
+    contents, evidence = with_requests(killed(tmp_path), {"GET /account": FAILED}), Evidence()
+    evidence.note_failed_status("GET /account", status)
+    contents.latency.evidence.add(evidence.take())
+    text = clients_text(contents, Value.YES)
+    assert ("2xx" in text, "none was wrong" in text) == (is_rejected, not is_rejected)
 
 
 def test_a_recovery_names_the_requests_that_it_does_not_cover(tmp_path):

@@ -167,8 +167,9 @@ class Evidence:
         self.acknowledged_by: Counter[str] = Counter()
         #: Ledger -> the monotonic second of its last acknowledged write. A load without a run time waits for one.
         self.last_writes: dict[str, int] = {}
-        #: Operation -> how many of its failures had a 4xx status.
+        #: Operation -> how many of its failures had a 4xx status; and a 2xx status, so that only the client saw them.
         self.client_errors: Counter[str] = Counter()
+        self.rejected_replies: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.
         self.diverted: Counter[str] = Counter()
         self.diverted_to: dict[str, set[str]] = {}
@@ -265,8 +266,8 @@ class Evidence:
 
     def note_failed_status(self, operation: str, status: object) -> None:
         """A request has failed with this HTTP status, if it has one."""
-        if isinstance(status, int) and 400 <= status < 500:
-            _count_bounded(self.client_errors, {operation: 1})
+        if isinstance(status, int) and status // 100 in (2, 4):
+            _count_bounded(self.client_errors if status >= 400 else self.rejected_replies, {operation: 1})
 
     def count_diversion(self, operation: str, path: str = "") -> None:
         _count_bounded(self.diverted, {operation: 1})
@@ -301,7 +302,7 @@ class Evidence:
             ]
         if delayed := [[*place, raised.delayed] for place, raised in self.raised.items() if raised.delayed]:
             taken["raised_later"] = delayed
-        for name in ("refused", "idle", "destinations", "acknowledged_by", "client_errors"):
+        for name in ("refused", "idle", "destinations", "acknowledged_by", "client_errors", "rejected_replies"):
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
@@ -357,6 +358,7 @@ class Evidence:
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))
         _count_bounded(self.acknowledged_by, _counts(taken.get("acknowledged_by", {})))
         _count_bounded(self.client_errors, _counts(taken.get("client_errors", {})))
+        _count_bounded(self.rejected_replies, _counts(taken.get("rejected_replies", {})))
         _count_bounded(self.diverted, _counts(taken.get("diverted", {})))
         for operation, paths in taken.get("diverted_to", {}).items():
             for path in _names(paths):

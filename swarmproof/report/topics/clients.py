@@ -38,6 +38,8 @@ def clients_text(contents: Contents, replies: Value) -> str:
         parts.append(f"{some(wrong, 'reply')} {'was' if wrong == 1 else 'were'} wrong")
     elif replies is Value.NO:
         parts.append("at least one reply was wrong")
+    elif total.failed and contents.latency.evidence.rejected_replies:
+        parts.append("including replies with a 2xx status that the client rejected")
     elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
         parts.append("none was wrong" if replies is Value.YES else "no wrong reply was seen")
     if contents.response_times is None:
