@@ -36,7 +36,7 @@ LOOK_EVERY_S: Final = 0.25
 FEW_IN_A_LOOK: Final = 500
 FEW: Final = 8
 # Above this many in a look, they are recorded only once in each interval. Code that runs once after a sleep finds the
-# processor's caches cold, and takes about three times as long.
+# processor's caches cold, and is much slower.
 SPARSE_IN_A_LOOK: Final = 100
 GROUP_INTERVAL_NS: Final = int(LOOK_EVERY_S * NS_PER_S) * FEW // FEW_IN_A_LOOK
 # Locust's tables and our records are read once a second, and the recorder asks for what there is before that. Only

@@ -167,8 +167,9 @@ class Evidence:
         self.acknowledged_by: Counter[str] = Counter()
         #: Ledger -> the monotonic second of its last acknowledged write. A load without a run time waits for one.
         self.last_writes: dict[str, int] = {}
-        #: Operation -> how many of its failures had a 4xx status; and a 2xx status, so that only the client saw them.
+        #: Operation -> how many of its failures had a 4xx status.
         self.client_errors: Counter[str] = Counter()
+        #: Operation -> how many of its failures had a 2xx status, as after `response.failure()`.
         self.rejected_replies: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.
         self.diverted: Counter[str] = Counter()
