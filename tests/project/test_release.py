@@ -165,6 +165,8 @@ def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: 
         return code, calls.read_text().split()
 
     assert run("a", "b-teardown") == (1, ["a", "b", "c"])
+    failures = (root.parent / resume.FAILURES).read_text().splitlines()
+    assert len([line for line in failures if line.startswith("=== ")]) == 2
     assert run() == (0, ["a", "b"])
     assert run() == (0, [])
     assert run("c", option="--variant=oldest") == (1, ["a", "b", "c"])

@@ -18,6 +18,8 @@ import pytest
 
 from scripts.release_check import PASSED_TESTS, is_manual
 
+#: The file beside the passed tests that has each failure as soon as it happens.
+FAILURES = "failures.log"
 _TEST_MODULE = re.compile(r"tests/(.*/)?test_\w+\.py")
 _MODULE_NAME = re.compile(r"\b(tests(?:[./]\w+)*)(?: import (\([^)]*|.*))?")
 _MENTIONS = {
@@ -91,6 +93,9 @@ class Resume:
         elif report.when == "teardown" and report.passed and report.nodeid in self._called:
             with self._file.open("a") as file:
                 file.write(f"{self._key_of(report.nodeid)} {report.nodeid}\n")
+        elif report.failed:  # pytest prints failures at its end, which can be an hour away
+            with self._file.with_name(FAILURES).open("a") as file:
+                file.write(f"=== {report.nodeid}\n{report.longreprtext}\n")
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         terminalreporter.write_line(f"{len(self.passed)} tests of this CI job had passed on this source before")
