@@ -181,9 +181,11 @@ def test_a_single_server_that_dies_by_itself_ends_the_run_with_a_sentence(tmp_pa
     command = start(tmp_path, "envelope", "-t", "300s", *LIGHT)
     facts = latest(tmp_path).read_json(RUN_JSON)
     os.kill(facts["targets"][0]["members"][0]["pid"], signal.SIGKILL)
+    command.read_until("envelope died: it was killed by SIGKILL")
     assert command.wait(60) in (1, 3)
     await_nothing_left(command.mark)
-    assert "error: envelope died: it was killed by SIGKILL" in command.log()
+    facts = latest(tmp_path).read_json(RUN_JSON)
+    assert (facts["ending"]["cause"], len(facts["unexpected_deaths"])) == ("aborted", 1)
     command.close()
 
 
