@@ -7,6 +7,7 @@ from typing import Any
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout
 from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
@@ -89,7 +90,8 @@ class HttpRecording(Recording):
                 self.breaker.failed(getattr(failure, "text", "") or type(failure).__name__)
         if failure is not None:
             self._note_failure(failure)
-            recorder.evidence.note_failed_status(self.operation(name), response.status_code)
+            if not isinstance(failure, ConnectionLost | ReplyTimeout):  # a body can break off after any status
+                recorder.evidence.note_failed_status(self.operation(name), response.status_code)
         outcome = FAILED if failure is not None else OK if response.status_code else NO_RESPONSE
         self._record(self.operation(name), *times, outcome)
         add_time(self._first_byte_metric(name), response.first_byte_ns)

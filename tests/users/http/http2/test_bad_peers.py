@@ -8,7 +8,7 @@ import pytest
 import requests
 from gevent.server import StreamServer
 
-from swarmproof.load.connections.http2 import MAX_MOVES
+from swarmproof.load.connections.http2 import MAX_MOVES, StreamReset
 from swarmproof.protocols.http2 import frames
 from swarmproof.protocols.http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
 from swarmproof.records.measurements import violations
@@ -180,6 +180,22 @@ def test_a_cut_stream_raises_and_fails_its_request():
         with pytest.raises(Exception, match="INTERNAL_ERROR"):
             response.read()
         assert type(response.error).__name__ == "StreamReset"
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_a_cut_body_is_not_counted_as_rejected(stream):
+    cut = peer(lambda n: [head(n), frame(DATA, 0, n, b"a"), number_frame(frames.RST_STREAM, n, 2)])
+    with cut as (user, _), user.client.get("/", stream=stream, catch_response=True) as response:
+        with suppress(StreamReset):
+            response.read()
+        assert response.error
+    assert not recorder.evidence.rejected_replies
+
+
+def test_a_response_that_the_script_fails_is_counted_as_rejected():
+    with peer(fine) as (user, _), user.client.get("/", catch_response=True) as response:
+        response.failure("wrong account")
+    assert recorder.evidence.rejected_replies == {"GET /": 1}
 
 
 def test_events_are_read_until_the_stream_is_reset():
