@@ -80,6 +80,12 @@ class _Server(NamedTuple):
     host: str | None
     port: int | None
     is_guessed: bool
+    assumes_websocket: bool = False
+
+    @property
+    def warning(self) -> str | None:
+        warnings = [_GUESS.format(port=self.port)] * self.is_guessed + [_WEBSOCKET_GUESS] * self.assumes_websocket
+        return "; ".join(warnings) or None
 
 
 def write_plan(locustfile: Path, command: str | None, host: str | None, output: Path) -> None:
@@ -90,10 +96,7 @@ def write_plan(locustfile: Path, command: str | None, host: str | None, output: 
 def warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
     """What the user must check in the plan. Errors: NewFilesError."""
     server = _find_server(locustfile, command, host)
-    warnings = [_GUESS.format(port=server.port)] if command and server.is_guessed else []
-    if command and not (host or host_in(locustfile)) and (server.host or "").startswith("ws://"):
-        warnings.append(_WEBSOCKET_GUESS)
-    return "; ".join(warnings) or None
+    return server.warning if command else None
 
 
 def write_new(output: Path, text: str) -> None:
@@ -118,7 +121,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         probed=server.port or "{port}",
         port=server.port or DEFAULT_PORT,
         given_port="" if server.port and "{port}" in (command or "") else "# ",
-        port_note=f"# Check: {warning}.\n" if (warning := warning_for(locustfile, command, host)) else "",
+        port_note=f"# Check: {server.warning}.\n" if command and server.warning else "",
     )
     return _PLAN.format(
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),
@@ -162,9 +165,10 @@ def _find_server(locustfile: Path, command: str | None, given: str | None) -> _S
         host = text if port and port == own_port else str(form._replace(rest=form.rest.rstrip("/")).at(target))
     else:
         host = None if text else str(target._replace(scheme=scheme))  # only the run can set the `port` of a class
+    assumes_websocket = bool(host) and not text and scheme == "ws"
     if is_told and not port:
-        return _Server(host and host.replace(f":{DEFAULT_PORT}", f":{_FREE_PORT}", 1), None, False)
-    return _Server(host, port or DEFAULT_PORT, not port)
+        return _Server(host and host.replace(f":{DEFAULT_PORT}", f":{_FREE_PORT}", 1), None, False, assumes_websocket)
+    return _Server(host, port or DEFAULT_PORT, not port, assumes_websocket)
 
 
 def _port_of(form: HostForm, attribute: object) -> int | None:
