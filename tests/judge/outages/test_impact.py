@@ -241,6 +241,30 @@ def test_each_ledger_must_recover_by_itself(fails: Curve, until_s: int, healed_s
 
 
 @pytest.mark.parametrize(
+    ("workload", "back_s", "limit", "tolerate", "verdict"),
+    [
+        ("ledger", 8, "< 10s", [], VALID),
+        ("ledger", 99, "< 10s", [], UNKNOWN),
+        ("ledger", 99, "< 10s", ["unrecovered{sql}"], VALID),
+        ("set", 8, "< 10s", [], VALID),
+        ("set", 99, "< 20s", [], UNKNOWN),
+        ("set", 20, "< 10s", [], UNKNOWN),
+        ("set", 20, "< 20s", [], VALID),
+    ],
+)
+def test_a_recovery_limit_is_not_met_by_reads_alone(workload, back_s, limit, tolerate, verdict):
+    load = Load(0).send("GET /", 20, fails=between(5, 8))
+    load.facts |= {"thresholds": {"recovery": limit}, "tolerate": tolerate}
+    case, call = load.case(), "write" if workload == "ledger" else "add"
+    case.events = gathered(
+        (workload, Event(1, call, f"r{n}", load.ns(n / 10), load.ns(n / 10 + 0.01), status, key="sql"))
+        for n in range(250)
+        for status in ["fail" if 5 <= n / 10 < back_s else "ok"]
+    )
+    assert thresholds.check(case).verdict == verdict
+
+
+@pytest.mark.parametrize(
     ("kind", "part"),
     [("kill", "restarted after 1.00 s, ready after 3.00 s"), ("rolling-restart", "lasted up to 4.00 s")],
 )

@@ -6,6 +6,7 @@ the history: those that share a name with reads, as in transactions, and a ledge
 psycopg, which reports no requests to Locust.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -109,10 +110,8 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         evidence |= writes.evidence
         is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
         if is_worse:
-            kind = LATE_RECOVERY if "first_write_after_s" in writes.evidence else NO_RECOVERY
-            kind = kind if writes.verdict == INVALID else UNPROVEN_RECOVERY
-            observations.append(Observation(kind, "writes", writes.reason))
-            is_worse = not accounting.explanation(observations[-1]) and (kind, verdict) != (LATE_RECOVERY, INVALID)
+            observations.append(found := _observation_of(writes))
+            is_worse = not accounting.explanation(found) and (found.kind, verdict) != (LATE_RECOVERY, INVALID)
         if is_worse or (writes.verdict == VALID and not by_name):
             verdict, reason = writes.verdict, writes.reason
         if verdict != VALID and not decisive:
@@ -133,6 +132,25 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
     period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
     result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, observations=tuple(observations))
     return replace(result, not_checked=tuple(_not_checked(case, latency, worst, untimed)))
+
+
+def _observation_of(writes: Check) -> Observation:
+    """Return the observation for a result of `check_writes` that is invalid or unknown."""
+    kind = LATE_RECOVERY if "first_write_after_s" in writes.evidence else NO_RECOVERY
+    return Observation(kind if writes.verdict == INVALID else UNPROVEN_RECOVERY, "writes", writes.reason)
+
+
+def doubts_of_writes(case: Case) -> Iterator[tuple[float, str]]:
+    """Like `outages.doubts_of`, for the writes that no request name times. Their requests may have recovered."""
+    if not case.impacts:
+        return
+    accounting, last = Accounting(case), case.impacts[-1]
+    for ledger in unrecovered_ledgers(case, case.impacts):
+        if not accounting.explanation(Observation(OPEN_OUTAGE, ledger, "")):
+            yield math.inf, f"writes to {ledger} had not recovered when the load ended"
+    writes = check_writes(case, last.bound_s)
+    if writes and writes.verdict in (INVALID, UNKNOWN) and not accounting.explanation(_observation_of(writes)):
+        yield last.healed_s - last.begin_s + writes.evidence.get("first_write_after_s", math.inf), writes.reason
 
 
 def _undecided(case: Case, sentence: str) -> str:

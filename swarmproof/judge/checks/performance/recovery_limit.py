@@ -1,6 +1,7 @@
 """Evaluates `recovery < 3s`: the longest recovery time, after a fault or from an unplanned outage."""
 
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.liveness import doubts_of_writes
 from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, why_script_may_miss
 from swarmproof.judge.checks.performance.evidence import UNIT_HINTS, why_beyond_the_run
 from swarmproof.judge.checks.performance.limits import Limit, Result, misfit
@@ -20,7 +21,7 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
     if not holds:
         return Result(at_most_s, False, text)
     named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
-    doubt_s, doubt = max(doubts_of(case, named | limited_failures), default=(0.0, ""))
+    doubt_s, doubt = max([*doubts_of(case, named | limited_failures), *doubts_of_writes(case)], default=(0.0, ""))
     if doubt and limit.is_upper and not limit.holds(doubt_s):
         return Result.unknown(limit, doubt, at_most_s)
     # Any such limit demands a recovery, so only a doubtful unit is pointed out.
