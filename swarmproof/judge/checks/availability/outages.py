@@ -87,9 +87,10 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
             return Advised(text, f"give the requests {timeout}")
         text = f"did not recover in time, but {cause.omission.value}"
         return Advised(text, "let the script connect and log in again after a lost connection", in_full=text)
-    alike = [
-        other for other in impact.outages.values() if other.state is State.FAILS and other.is_late == outage.is_late
+    names = [
+        name for name, other in impact.outages.items() if other.state is State.FAILS and other.is_late == outage.is_late
     ]
+    alike = [impact.outages[name] for name in names]
     if outage.is_late:
         # Of rare names, the next success says little about when the server was back.
         back_s = max(min(other.end_s for other in alike), *(other.last_s for other in alike))
@@ -98,7 +99,7 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
         after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
         seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after the heal"
         step = "see in the server's log why it still fails"
-        if _are_rejected(case, [name for name, other in impact.outages.items() if other in alike], impact.deadline_s):
+        if _are_rejected(case, names, impact):
             step = "they get a 4xx status: keep the logins and data that they need, or let the script log in again"
         if all(other.stuck_since_s is not None for other in alike):
             seen = f"requests sent before the heal were still unanswered {after_s:.0f} s after it"
@@ -212,14 +213,15 @@ def _was_only_rejected(case: Case, incident: Incident) -> bool:
     return _are_rejected(case, [incident.name])
 
 
-def _are_rejected(case: Case, subjects: Sequence[str], since_s: float = 0) -> bool:
-    """Whether these have had as many 4xx statuses as they have failures since then."""
+def _are_rejected(case: Case, subjects: Sequence[str], impact: Impact | None = None) -> bool:
+    """Whether these have had as many 4xx statuses as failures; with `impact`, as failures after its deadline."""
     latency, members = case.outages.requests.latency, case.outages.requests.subjects
     names = [name for subject in subjects for name in members.get(subject, [subject])]
-    failed = sum(
-        sum(latency.outcomes(name, int(since_s) or None)[1:3]) + latency.without_response[name] for name in names
-    )
-    return 0 < failed <= sum(latency.evidence.client_errors[name] for name in names)
+    since_s = int(impact.deadline_s) if impact else None
+    failed = sum(sum(latency.outcomes(name, since_s)[1:3]) + latency.without_response[name] for name in names)
+    # Statuses are counted without their times, so any failure before the fault may be one of them.
+    earlier = sum(latency.outcomes(name, None, impact.first)[1] for name in names) if impact else 0
+    return 0 < failed <= sum(latency.evidence.client_errors[name] for name in names) - earlier
 
 
 def _script_cause(case: Case, incident: Incident) -> ScriptCause | None:
