@@ -11,6 +11,7 @@ from swarmproof.judge.kinds import (
     DEATHS,
     NO_CONNECTION,
     NOTHING_EXAMINED,
+    REJECTED_REPLIES,
     SYMPTOMS,
     TOLERATED,
     UNREACHED_FILES,
@@ -156,6 +157,8 @@ def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
         return Answer(question, Value.NOT_ASKED, next(tolerated, why), about)
     if any(_undermines(finding, question) for finding in findings):
         return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test was not sound", about)
+    if rejected := next((finding for finding in about if finding.kind == REJECTED_REPLIES), None):
+        return Answer(question, Value.UNKNOWN, rejected.sentence, about)
     return Answer(question, Value.YES, passed.sentence, about)
 
 

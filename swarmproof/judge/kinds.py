@@ -32,6 +32,8 @@ NOTHING_EXAMINED: Final = "nothing examined"
 FAILED_CHECKER: Final = "failed checker"
 #: A check that passed only because its violation is tolerated.
 TOLERATED: Final = "tolerated"
+#: A pass beside replies that the script failed despite a 2xx status. They may have been wrong, or only slow.
+REJECTED_REPLIES: Final = "rejected replies"
 
 
 class Kind(NamedTuple):

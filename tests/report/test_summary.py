@@ -8,7 +8,9 @@ import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.judge.answers import Value
+from swarmproof.judge.kinds import NO_SUCCESS
 from swarmproof.judge.verdict import Check, Examined, Verdict
+from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
@@ -65,6 +67,12 @@ def killed(
 )
 def test_refused_connections_do_not_flatter_the_response_times(tmp_path, during, ending):
     assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"p99 64 ms before the fault, {ending}")
+
+
+@pytest.mark.parametrize(("kind", "is_plain"), [(NO_SUCCESS, False), ("protocol", True)])
+def test_a_load_that_never_worked_is_not_simply_called_sound(tmp_path, kind, is_plain):
+    contents = killed(tmp_path, stating(Check("protocol", "unknown", "no valid reply"), kind=kind))
+    assert (answers_in(printed(contents))["test"].partition(";")[0] == "sound") == is_plain
 
 
 def test_a_slowdown_that_outlasts_the_fault_is_mentioned(tmp_path):

@@ -15,7 +15,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
-from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS
+from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, REJECTED_REPLIES
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -115,7 +115,11 @@ def check(case: Case) -> Check | None:
         said.append(f"{grouped(accepted)} responses passed their clients' checks")
         if rejected:
             said.append(f"{plural(rejected, 'request')} failed, which is not a protocol violation")
-    return answer(VALID, Advised(said[0], in_full="; ".join(said) + waited), evidence)
+    result = answer(VALID, Advised(said[0], in_full="; ".join(said) + waited), evidence)
+    if despite_status := latency.evidence.rejected_replies.total():
+        sentence = f"{said[0]}, but the client rejected {plural(despite_status, 'response')} with a 2xx status"
+        return stating(result, kind=REJECTED_REPLIES, sentence=sentence)
+    return result
 
 
 def _with_cause(result: Check, sentence: str, case: Case, latency: LatencyStore) -> Check:

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from swarmproof.judge.answers import decide
+from swarmproof.judge.answers import Value, decide
 from swarmproof.judge.case import Protocol
 from swarmproof.judge.checks import invariants, protocol
 from swarmproof.judge.checks.availability import liveness
@@ -12,7 +12,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, UNREACHED_FILES, default_next_step
 from swarmproof.judge.outages.ending import awaited
-from swarmproof.judge.questions import DATA, TEST, Finding
+from swarmproof.judge.questions import DATA, REPLIES, TEST, Finding
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence, Place
 from swarmproof.records.measurements.latency import FAILED, OK
@@ -247,6 +247,32 @@ def test_the_next_step_after_a_restart_depends_on_whom_the_server_blames(status)
     for _ in range(170):
         load.evidence.note_failed_status(CALL, status)
     assert ("4xx" in liveness.check(load.case()).reason.next_step) == (status == 401)
+
+
+def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
+    load = Session().at(CALL, range(5), count=200).at(CALL, range(5), FAILED, count=20).at(CALL, range(5, 25), FAILED)
+    for _ in range(100):
+        load.evidence.note_failed_status(CALL, 404)
+    check = liveness.check(load.case())
+    assert check.verdict == INVALID
+    assert "4xx" not in check.reason.next_step
+
+
+@pytest.mark.parametrize(("status", "answer"), [(200, Value.UNKNOWN), (500, Value.YES)])
+def test_a_reply_that_the_script_rejected_leaves_the_first_question_open(status, answer):
+    load = Session(faults=()).at(CALL, range(25)).at(CALL, [9], FAILED, count=1)
+    load.evidence.note_failed_status(CALL, status)
+    decision = verdict_of(load.case()).decision
+    assert (decision.answers[REPLIES].value, decision.verdict, decision.exit_code) == (answer, VALID, 0)
+    assert decide(decision.findings).answers[REPLIES].value == answer
+
+
+def test_the_exit_code_of_the_script_has_its_own_next_step():
+    load = Session(faults=()).at(CALL, range(25))
+    load.facts["load"]["chosen_exit_code"] = 7
+    (problem,) = verdict_of(load.case()).decision.problems
+    assert problem.effect == MISSED
+    assert problem.next_step != default_next_step(problem.kind, MISSED)
 
 
 def test_a_fault_before_the_first_request_may_be_why_none_worked():
