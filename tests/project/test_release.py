@@ -5,7 +5,9 @@ import re
 import signal
 import subprocess
 import sys
+import time
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -90,6 +92,15 @@ def test_a_worker_waits_for_a_free_core_once_in_a_turn_and_not_for_ever(monkeypa
     monkeypatch.setattr(pacing, "LONGEST_WAIT_S", 0)
     pacing.Pacing(Path(__file__), looks.__next__).await_turn()
     assert list(looks) == [False]
+
+
+def test_workers_on_a_busy_machine_do_not_all_start_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pacing, "LONGEST_WAIT_S", 0.1)
+    workers = [pacing.Pacing(Path(__file__), lambda: False) for _ in range(3)]
+    began_s = time.monotonic()
+    with ThreadPoolExecutor(len(workers)) as pool:
+        list(pool.map(pacing.Pacing.await_turn, workers))
+    assert time.monotonic() - began_s >= 0.3
 
 
 MATRIX = """

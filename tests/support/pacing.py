@@ -17,8 +17,8 @@ import pytest
 SAMPLES, SAMPLE_INTERVAL_S = 10, 0.05
 #: Short tests follow each other for this long without another look.
 TURN_S = 3
-#: The job must also end on a machine that is always busy.
-LONGEST_WAIT_S = 60
+#: The job must also end on a machine that is always busy. Then one of its workers starts so often, never all at once.
+LONGEST_WAIT_S = 30
 
 
 def is_a_core_free() -> bool:
@@ -38,11 +38,12 @@ class Pacing:
         self._turn_ends_s = 0.0
 
     def await_turn(self) -> None:
-        if (began_s := time.monotonic()) < self._turn_ends_s:
+        if time.monotonic() < self._turn_ends_s:
             return
         with self._lock.open() as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            while not self._is_free() and time.monotonic() < began_s + LONGEST_WAIT_S:
+            deadline_s = time.monotonic() + LONGEST_WAIT_S
+            while not self._is_free() and time.monotonic() < deadline_s:
                 pass
         self._turn_ends_s = time.monotonic() + TURN_S
 
