@@ -20,6 +20,8 @@ class Call(NamedTuple):
     #: None if it may or may not have taken effect.
     is_ok: bool | None = None
     reply: str = ""
+    #: Whether it is a read that got a 404.
+    found_nothing: bool = False
 
 
 def http_call(exchange: Exchange) -> Call | None:
@@ -35,7 +37,8 @@ def http_call(exchange: Exchange) -> Call | None:
         return Call(name, body)
     if response.getheader("Content-Encoding") == "gzip":
         reply = gzip.decompress(reply)
-    return Call(name, body, response.status < 400 if response.status < 500 else None, reply.decode())
+    is_ok = response.status < 400 if response.status < 500 else None
+    return Call(name, body, is_ok, reply.decode(), name.startswith("GET ") and response.status == 404)
 
 
 def json_rpc_call(exchange: Exchange, *, reader: str) -> Call | None:

@@ -162,6 +162,7 @@ def run(case: Case, package: Path) -> Result:
         logged=len(re.findall(application.access_log, Path("application.log").read_text())) if has_log else None,
         starts=len(Path("starts").read_text().split()),
         defects=application.api.defects if application.api else {},
+        absences=sum(call.found_nothing for call in calls),
     )
     verdict = json.loads(Path("runs/latest/verdict.json").read_text())
     totals = json.loads(Path("runs/latest/progress.jsonl").read_text().splitlines()[-1])

@@ -21,6 +21,8 @@ class Truth:
     starts: int
     #: As in `Api`.
     defects: Mapping[str, str] = field(default_factory=dict)
+    #: Reads that got a 404. After a loss, that is the right reply, and a generated test counts it as a success.
+    absences: int = 0
 
 
 @dataclass
@@ -44,7 +46,7 @@ def compare(condition: str, exit_code: int, verdict: dict[str, Any], totals: dic
     result = Result(verdict["verdict"].upper(), f"{succeeded}/{truth.succeeded}")
 
     def received(sent: int) -> range:  # a user who is stopped does not read its last reply
-        return range(sent - totals["cancelled"], sent + 1)
+        return range(sent - totals["cancelled"], sent + (truth.absences if condition == LOSS else 0) + 1)
 
     result.expect("starts of the application", truth.starts, 1 if condition == HEALTHY else 2)
     result.expect("successful requests", succeeded, *received(truth.succeeded))

@@ -35,12 +35,12 @@ def _mismatches(condition=LOSS, *, lost=2, reported=2, acknowledged=9, requests=
     check = {"name": f"ledger {name}", "verdict": word, "evidence": {"acknowledged": acknowledged, "lost": reported}}
     verdict = {"verdict": word, "checks": [check], "answers": {"recovery": {"value": "yes"}}}
     totals = {"count": requests, "failed": 0, "unknown": 0, "cancelled": 0}
-    truth = Truth({"notes": Counter(acknowledged=9, lost=lost)}, 20, None, starts)
+    truth = Truth({"notes": Counter(acknowledged=9, lost=lost)}, 20, None, starts, absences=2)
     return compare(condition, code, verdict, totals, truth).mismatches
 
 
 def test_right_answers_match() -> None:
-    assert _mismatches() == _mismatches(KILLED, lost=0, reported=0, code=0) == []
+    assert _mismatches() == _mismatches(KILLED, lost=0, reported=0, code=0) == _mismatches(requests=22) == []
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,8 @@ def test_right_answers_match() -> None:
     [
         {"reported": 1},
         {"acknowledged": 8},
-        {"requests": 21},
+        {"requests": 23},
+        {"condition": KILLED, "lost": 0, "reported": 0, "code": 0, "requests": 21},
         {"code": 0},
         {"starts": 1},
         {"name": "others"},
