@@ -87,6 +87,7 @@ class ProtocolUser(User):
         self.lane_greenlet: Any = None
         self.mistake = ""
         self.is_being_killed = False
+        self._may_finish = False  # whether it was stopped with a stop timeout
         self.depth = 1
         self._lanes: list[ProtocolUser] = []
         self.engine_connection: EngineConnection | None = None
@@ -216,6 +217,7 @@ class ProtocolUser(User):
     def stop(self, force: bool = False) -> bool:
         """Stop the user as Locust does. With `--engine`, requests in flight get `--stop-timeout` to finish."""
         self.is_being_killed = force or state_of(self) == WAITING
+        self._may_finish = not force and bool(self.environment.stop_timeout)
         stopped: bool = super().stop(force)
         if self.engine_connection is not None and not stopped:
             self.engine_connection.finish()
@@ -269,13 +271,15 @@ class ProtocolUser(User):
     def _fan_in(self) -> None:
         """The user stops. Its lanes finish their tasks if it ended by itself or has a stop timeout."""
         ended_itself = isinstance(sys.exc_info()[1], StopUser)
-        if ended_itself or (self.environment.stop_timeout and state_of(self) == STOPPING):
+        if ended_itself or self._may_finish:
             for lane in self._lanes:
                 if state_of(lane) == WAITING:
                     lane.lane_greenlet.kill(block=False)
                 else:
                     set_state(lane, STOPPING)
-            gevent.joinall([lane.lane_greenlet for lane in self._lanes])
+            # Locust kills a user whose first lane is waiting, and then waits for it without a limit.
+            timeout_s = self.environment.stop_timeout if self._may_finish else None
+            gevent.joinall([lane.lane_greenlet for lane in self._lanes], timeout=timeout_s)
         self._kill_lanes()
 
     def _kill_lanes(self) -> None:
