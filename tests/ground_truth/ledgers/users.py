@@ -80,7 +80,10 @@ def reader_of(name: str) -> dict[str, Callable[..., Any]]:
 def declare(names: tuple[str, ...]) -> None:
     for name, case in chosen(names).items():
         follows = LEDGERS[case.follows] if case.follows else None
-        LEDGERS[name] = Ledger(name, within=case.within, follows=follows, refused=case.refused, **reader_of(name))
+        # If all is gone and no fault is recorded, the beacon of a user that was idle early may have emptied the table.
+        harmless = [f"POST {rename('/beacon')}"] if case.writer == "before-only" else []
+        options = {"within": case.within, "follows": follows, "refused": case.refused, "harmless": harmless}
+        LEDGERS[name] = Ledger(name, **options, **reader_of(name))
     for name, (_, table) in INVARIANTS.items():
         if name in names:
             invariant(name)(rows_match_receipts(table))

@@ -130,7 +130,7 @@ CASES = {
     "comments": Case("comment_and_lose", "invalid"),
     "comment": Case("comment_once_and_lose", "unknown", 'harmless=["POST /comment/{id}/comments"]'),
     "given-ids": Case("choose_id"),
-    "cached-then-deleted": Case("read_cached_and_delete", "unknown", "they may be lost"),
+    "cached-then-deleted": Case("read_cached_and_delete", "unknown", "may be lost"),
     "cleared": Case("clear", "unknown", "DELETE /cleared"),
     "rejected": Case("reject", says="the script failed"),
     "unused": Case("nothing", "unknown", "created no object"),
