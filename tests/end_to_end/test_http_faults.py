@@ -54,6 +54,7 @@ def charged_twice(service: Sandbox) -> int:
     return sum(count > 1 for count in Counter(service.logged("charged")).values())
 
 
+@pytest.mark.exhaustive_except("replace=503-with*")
 @pytest.mark.parametrize(
     ("toxic", "key", "code"),
     [
@@ -75,6 +76,7 @@ def test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key(
     assert bool(charged_twice(service)) == (code == EXIT_INVALID)
 
 
+@pytest.mark.exhaustive_except("replace=503-*")
 @pytest.mark.parametrize(
     ("toxic", "options", "code"),
     [

@@ -23,7 +23,9 @@ from tests.support.processes import Process
 pytestmark = pytest.mark.further
 
 
-@pytest.fixture(params=[pytest.param(0, id="some"), pytest.param(1, id="all", marks=pytest.mark.extended)])
+@pytest.fixture(
+    params=[pytest.param(0, id="some"), pytest.param(1, id="all", marks=[pytest.mark.extended, pytest.mark.exhaustive])]
+)
 def choose(request, monkeypatch):
     monkeypatch.setenv(SEED_VARIABLE, os.environ.get(SEED_VARIABLE, str(request.param)))
     return lambda cases, *some: tuple(cases) if request.param else some

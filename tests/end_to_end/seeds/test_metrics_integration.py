@@ -63,6 +63,7 @@ def test_metrics_accuracy_under_load_with_failures(tmp_path: Path) -> None:
     assert (result.errors, result.violations) == ({}, {})
 
 
+@pytest.mark.exhaustive_except("websocket_rpc-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "scenario"),

@@ -104,7 +104,7 @@ def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_pat
     assert "3-app1" in {one.version for one in run.served if one.at_ns > killed.healed_ns}
 
 
-@pytest.mark.exhaustive_except("*-keys[035]-*")
+@pytest.mark.exhaustive_except("*-keys0-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "keys", "words"),
@@ -126,6 +126,7 @@ def test_a_version_that_never_serves_is_unknown_and_the_old_one_goes_on(tmp_path
     assert late == {one.instance for one in run.served}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "words"),
@@ -140,6 +141,7 @@ def test_a_deploy_that_is_cut_short_is_unknown(tmp_path, fault, words):
     assert words in run.check("faults")["reason"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(("wait", "target"), [("interval", "app"), ("rollback_after", "app2")])
 def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait, target):
@@ -156,6 +158,7 @@ def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait
     assert late == {(one.instance, "1") for one in run.served}
 
 
+@pytest.mark.exhaustive_except("no-orders-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("version", "option"), [("no-orders", 'rollback_after = "2s"'), ("failing", 'ready_within = "14s"')]
@@ -191,6 +194,7 @@ def test_a_deploy_that_changes_nothing_is_not_tested(tmp_path, monkeypatch):
     assert [one.took_effect for one in twice.faults] == [True, False]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_shrink_keeps_a_deploy_without_its_secrets(tmp_path, monkeypatch):
     monkeypatch.setenv("VAULT", SECRET)

@@ -103,7 +103,7 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
     assert untried - {damages.alter_value} == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
 
 
-@pytest.mark.exhaustive_except("ledger-run", "values-workers", "resource-master", "list-append-run")
+@pytest.mark.exhaustive_except("list-append-run", "ledger-run")
 @pytest.mark.further
 @pytest.mark.parametrize("real", REAL, ids=str)
 def test_real_run(tmp_path: Path, real: Real) -> None:

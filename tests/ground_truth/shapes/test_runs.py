@@ -39,7 +39,7 @@ def test_a_sample_agrees_with_the_servers_log(tmp_path: Path) -> None:
     compare(SAMPLE, tmp_path)
 
 
-@pytest.mark.exhaustive_except("healthy", "killed", "endpoint_stays_broken", "replica_hangs_for_good")
+@pytest.mark.exhaustive_except("killed", "endpoint_stays_broken")
 @pytest.mark.extended
 @pytest.mark.parametrize("trouble", Trouble)
 def test_every_shape_and_pace_agrees_with_the_servers_log(tmp_path: Path, trouble: Trouble) -> None:

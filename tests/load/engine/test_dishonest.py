@@ -22,7 +22,7 @@ def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int
     return run_locust("envelope", directory, *command, seconds=30, until=until, requests=requests)
 
 
-@pytest.mark.exhaustive_except("*-8")
+@pytest.mark.exhaustive_except("flip*-8", "drop*-8", "send a reply*-8")
 @pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 @pytest.mark.parametrize(

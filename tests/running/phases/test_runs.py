@@ -55,6 +55,7 @@ def test_a_load_ends_by_itself_after_all_five_phases(tmp_path, options):
     assert (tmp_path / "own.html").is_file()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(("limit", "is_healed"), [("", True), ('ready_within = "30s"\n', False)])
 def test_a_restart_may_outlast_only_the_default_limit_of_a_start(tmp_path, limit, is_healed):
@@ -76,6 +77,7 @@ def test_a_server_that_fails_after_its_first_recovery_is_invalid(tmp_path):
     assert result.checks["liveness"].verdict == "invalid", result.output
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize("fault", ["pause envelope after 900 operations for 0.3s", "link envelope latency=2ms @3s"])
 def test_the_engine_ends_after_a_triggered_fault_and_under_one_that_stays(tmp_path, fault):

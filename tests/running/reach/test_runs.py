@@ -211,7 +211,7 @@ def test_a_gateway_outside_the_plan_may_carry_the_load(tmp_path: Path, outside: 
     assert_reached(tmp_path, verdict, "app")
 
 
-@pytest.mark.exhaustive_except("0---reset", "2---keep-alive")
+@pytest.mark.exhaustive_except("0---reset")
 @extended
 @pytest.mark.parametrize("how", ["--reset", "--keep-alive"])
 @pytest.mark.parametrize("workers", [0, 2])
@@ -230,6 +230,7 @@ def test_a_client_outside_python_is_seen(tmp_path: Path, outside: Outside, is_ai
     (assert_reached if is_aimed else assert_missed)(tmp_path, verdict, "app")
 
 
+@pytest.mark.exhaustive
 @extended
 @pytest.mark.parametrize(
     ("options", "task"),

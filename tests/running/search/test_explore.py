@@ -128,6 +128,7 @@ def test_bad_input_gets_one_message_and_starts_nothing(tmp_path, words):
     assert not (tmp_path / "runs").exists()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_slow_restart_is_decided_in_its_first_run(tmp_path):
     plan = write_plan(tmp_path, "safe")

@@ -28,7 +28,7 @@ def shop_images() -> dict[str, str]:
     }
 
 
-@pytest.mark.exhaustive_except("rolling-restart*", "proxy-retries*")
+@pytest.mark.exhaustive_except("rolling-restart*")
 @pytest.mark.parametrize("plan", PLANS)
 def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[str, str], tmp_path: Path) -> None:
     run = run_shop(plan, tmp_path, images=shop_images)
@@ -37,6 +37,7 @@ def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[st
     check_counts(run)
 
 
+@pytest.mark.exhaustive
 def test_explore_finds_the_duplicates(
     shop_images: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

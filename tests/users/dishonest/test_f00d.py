@@ -78,6 +78,7 @@ def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mo
     assert result.errors == expected
 
 
+@pytest.mark.exhaustive_except("scripted")
 @pytest.mark.extended
 def test_honest_devices_give_no_failure(tmp_path: Path, mode: Mode) -> None:
     for number, (device_class, options) in enumerate([(Device, ()), (FramedDevice, (*REUSE, "--depth", "8"))]):

@@ -84,7 +84,7 @@ def run(stubs, tmp_path):
     return run
 
 
-@pytest.mark.exhaustive_except("pause", "link")
+@pytest.mark.exhaustive_except("pause")
 @pytest.mark.further
 @pytest.mark.slow
 @pytest.mark.extended_except("healthy")

@@ -362,6 +362,7 @@ def test_with_a_command_the_plan_starts_and_kills_the_application(tmp_path) -> N
     assert run("swarmproof", "run", "load/plan.toml", "--dry-run", directory=tmp_path).returncode == 0
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_the_plan_of_a_command_is_valid_under_its_kill(tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -86,6 +86,7 @@ def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path
     )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_kill_waits_for_the_proofs_and_a_loss_is_no_failed_recovery(tmp_path, monkeypatch) -> None:
     """The application keeps nothing, so it also loses the folder that all notes and pins need."""

@@ -47,7 +47,7 @@ def test_the_declaration_follows_the_application(tmp_path, styles) -> None:
     assert ({"fields", "list"} <= declared(tmp_path)["books"].keys(), app.books) == (True, app.at_first)
 
 
-@pytest.mark.exhaustive_except("wrapped bulk", "json-api", "form", "put-creates")
+@pytest.mark.exhaustive_except("json-api", "form")
 @pytest.mark.extended
 @pytest.mark.parametrize("styles", STYLES)
 def test_a_correct_application_is_valid_with_its_edits_checked(tmp_path, styles) -> None:

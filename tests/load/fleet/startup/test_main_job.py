@@ -145,6 +145,7 @@ def test_sigkill_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
     assert_ended(started)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.soak
 def test_master_and_workers(locust: Locust, run: RunDirectory) -> None:
     (port,) = free_ports(1)
@@ -171,6 +172,7 @@ class WebUI:
         return wait_until(page, "a verdict", WITHIN_S)
 
 
+@pytest.mark.exhaustive_except("0")
 @pytest.mark.soak
 @pytest.mark.parametrize("processes", [0, 2])
 def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: int) -> None:

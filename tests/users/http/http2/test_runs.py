@@ -70,7 +70,7 @@ def test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate(tmp_pa
     assert (ledger.verdict, ledger.found, ledger.lost) == ("valid", log["stored"], 0)
 
 
-@pytest.mark.exhaustive_except("None-kill*", "None-rolling*", "2-pause*")
+@pytest.mark.exhaustive_except("None-kill*", "None-rolling*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "outage_s"),
