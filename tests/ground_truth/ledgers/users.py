@@ -81,7 +81,7 @@ def declare(names: tuple[str, ...]) -> None:
     for name, case in chosen(names).items():
         follows = LEDGERS[case.follows] if case.follows else None
         # If all is gone and no fault is recorded, the beacon of a user that was idle early may have emptied the table.
-        harmless = [f"POST {rename('/beacon')}"] if case.writer == "before-only" else []
+        harmless = [f"{method} {rename('/beacon')}" for method in ("POST", "PUT") if case.writer == "before-only"]
         options = {"within": case.within, "follows": follows, "refused": case.refused, "harmless": harmless}
         LEDGERS[name] = Ledger(name, **options, **reader_of(name))
     for name, (_, table) in INVARIANTS.items():
