@@ -5,10 +5,12 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from http.client import HTTPException
+from ssl import SSLError
 from types import FrameType
 from typing import Any, Final
 
-from gevent import GreenletExit, get_hub, getcurrent
+from gevent import GreenletExit, Timeout, get_hub, getcurrent
 from locust import FastHttpUser
 from locust.contrib.fasthttp import ErrorResponse
 from locust.runners import MasterRunner
@@ -40,6 +42,8 @@ _RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", 
 _CALLERS_SEARCHED: Final = 4
 #: What Locust's HTTP clients return, with the status 0, if no response came.
 _MAY_LACK_A_STATUS: Final = (Response, ErrorResponse)
+#: What they report if a body breaks off, after any status. OSError is too wide: requests raises one for a 4xx status.
+_BROKE_OFF: Final = (ConnectionError, TimeoutError, Timeout, SSLError, HTTPException)
 
 
 def note_ignored_http2(user_classes: Iterable[type]) -> None:
@@ -91,7 +95,7 @@ class OthersRequests:
         note_loss(getcurrent(), now_ns if exception else None)
         if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
             recorder.evidence.refused[shortage] += 1
-        if exception:
+        if exception and not isinstance(exception, _BROKE_OFF):
             recorder.evidence.note_failed_status(operation, getattr(response, "status_code", None))
         if Diversions.are_counted and not exception and response is not None and (place := diversion_of(url, response)):
             recorder.evidence.count_diversion(operation, place)

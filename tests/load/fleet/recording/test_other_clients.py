@@ -1,13 +1,17 @@
 """Whatever Locust hears of is in our records too, once, whoever fired the event."""
 
+import socket
+import struct
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pytest
+from locust import FastHttpUser, HttpUser
 from locust.env import Environment
 
 from swarmproof.judge import judge
@@ -47,6 +51,34 @@ def test_times_are_kept_to_the_microsecond_and_failures_are_failures(hear: Any) 
     assert store.histogram("GET /a").min_us == 1234
     assert store.histogram("GET /a").max_us == 7000
     assert store.evidence.heard == {"GET /a"}
+
+
+@pytest.mark.parametrize("base", [HttpUser, FastHttpUser])
+@pytest.mark.parametrize("ending", ["whole", "closed", "reset", "stalled"])
+def test_a_body_that_broke_off_is_not_a_rejected_reply(hear, base, ending):
+    def respond():
+        with server.accept()[0] as peer:
+            peer.recv(4096)
+            peer.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\nno" % (2 if ending == "whole" else 9))
+            if ending == "reset":
+                peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            elif ending == "stalled":
+                peer.settimeout(5)
+                peer.recv(1)
+
+    environment, timeout_s = Environment(), 0.2 if ending == "stalled" else 5
+    environment.events.request.add_listener(hear)
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as pool:
+        server.settimeout(5)
+        pool.submit(respond)
+        settings = {"host": f"http://127.0.0.1:{server.getsockname()[1]}", "network_timeout": timeout_s}
+        client = type("Reader", (base,), settings)(environment).client
+        with client.get("/", catch_response=True, **({"timeout": timeout_s} if base is HttpUser else {})) as response:
+            if ending == "whole":
+                response.failure("expected yes")
+    store = recorded()
+    assert store.outcomes("GET /") == (0, 1, 0, 0)
+    assert store.evidence.rejected_replies == ({"GET /": 1} if ending == "whole" else {})
 
 
 @pytest.mark.parametrize("took", [np.float32(500), np.int16(500), Decimal(500)])
