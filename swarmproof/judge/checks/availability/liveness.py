@@ -117,8 +117,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
         if verdict != VALID and not decisive:
             brief = reason
     for ledger, was_tried in _open_ledgers(case, impacts) if verdict == VALID else ():
-        text = f"writes to {ledger} had not recovered when the load ended"
-        text = _undecided(case, text if was_tried else f"no write to {ledger} was sent after the last heal")
+        text = _undecided(case, _why_open(ledger, was_tried))
         if was_tried and end_s >= last.deadline_s:
             step = "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
             text = Advised(text, f"{step}sold out, add --tolerate 'unrecovered{{{ledger}}}'", in_full=text)
@@ -145,12 +144,18 @@ def doubts_of_writes(case: Case) -> Iterator[tuple[float, str]]:
     if not case.impacts:
         return
     accounting, last = Accounting(case), case.impacts[-1]
-    for ledger in unrecovered_ledgers(case, case.impacts):
+    for ledger, was_tried in _open_ledgers(case, case.impacts):
         if not accounting.explanation(Observation(OPEN_OUTAGE, ledger, "")):
-            yield math.inf, f"writes to {ledger} had not recovered when the load ended"
+            yield math.inf, _why_open(ledger, was_tried)
     writes = check_writes(case, last.bound_s)
     if writes and writes.verdict in (INVALID, UNKNOWN) and not accounting.explanation(_observation_of(writes)):
         yield last.healed_s - last.begin_s + writes.evidence.get("first_write_after_s", math.inf), writes.reason
+
+
+def _why_open(ledger: str, was_tried: bool) -> str:
+    if was_tried:
+        return f"writes to {ledger} had not recovered when the load ended"
+    return f"no write to {ledger} was sent after the last heal"
 
 
 def _undecided(case: Case, sentence: str) -> str:
