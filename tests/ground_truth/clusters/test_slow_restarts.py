@@ -59,7 +59,6 @@ def pods(folder, behaviour):
     return plan + table("[[fault]]", kind="kill", target="db", at=4), "http://{web:80}"
 
 
-@pytest.mark.exhaustive_except("commands-*")
 @pytest.mark.parametrize(("behaviour", "code"), [(EXITS, EXIT_VALID), (LOOPS, EXIT_INVALID)])
 @pytest.mark.parametrize(
     "platform",

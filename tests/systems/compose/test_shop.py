@@ -37,7 +37,6 @@ def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[st
     check_counts(run)
 
 
-@pytest.mark.exhaustive
 def test_explore_finds_the_duplicates(
     shop_images: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

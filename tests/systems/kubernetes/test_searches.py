@@ -36,7 +36,6 @@ def write_plan(folder: Path, script: str, target: str, image: str) -> None:
     )
 
 
-@pytest.mark.exhaustive
 def test_explore_finds_the_orders_that_die_with_their_pod(image: str, python_image: str, tmp_path: Path) -> None:
     (tmp_path / "web.json").write_text(json.dumps(manifests(python_image)))
     write_plan(tmp_path, ORDERS, 'manifests = ["web.json"]', image)
