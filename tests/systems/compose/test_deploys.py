@@ -95,12 +95,12 @@ kind = "partition"
 target = "app"
 from = "watcher"
 at = "3s"
-for = "3s"
+for = "5s"
 [[fault]]
 kind = "kill"
 target = "app1"
 at = "4s"
-restart_after = "0.1s"
+restart_after = "2s"  # the next deploy waits, so that the first is certain to get a whole second of load
 [[fault]]
 kind = "rolling-restart"
 target = "app1"
