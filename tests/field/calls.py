@@ -20,7 +20,7 @@ class Call(NamedTuple):
     #: None if it may or may not have taken effect.
     is_ok: bool | None = None
     reply: str = ""
-    #: Whether it is a read that got a 404.
+    #: Whether it is a read that got a 404, or the 403 by which Kinto hides whether a bucket exists.
     found_nothing: bool = False
 
 
@@ -38,7 +38,7 @@ def http_call(exchange: Exchange) -> Call | None:
     if response.getheader("Content-Encoding") == "gzip":
         reply = gzip.decompress(reply)
     is_ok = response.status < 400 if response.status < 500 else None
-    return Call(name, body, is_ok, reply.decode(), name.startswith("GET ") and response.status == 404)
+    return Call(name, body, is_ok, reply.decode(), name.startswith("GET ") and response.status in (403, 404))
 
 
 def json_rpc_call(exchange: Exchange, *, reader: str) -> Call | None:

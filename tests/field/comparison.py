@@ -21,7 +21,7 @@ class Truth:
     starts: int
     #: As in `Api`.
     defects: Mapping[str, str] = field(default_factory=dict)
-    #: Reads that got a 404. After a loss, that is the right reply, and a generated test counts it as a success.
+    #: Reads that found nothing. After a loss, that is the right reply, and a generated test counts it as a success.
     absences: int = 0
 
 
@@ -45,11 +45,11 @@ def compare(condition: str, exit_code: int, verdict: dict[str, Any], totals: dic
     succeeded = totals["count"] - totals["failed"] - totals["unknown"]
     result = Result(verdict["verdict"].upper(), f"{succeeded}/{truth.succeeded}")
 
-    def received(sent: int) -> range:  # a user who is stopped does not read its last reply
-        return range(sent - totals["cancelled"], sent + (truth.absences if condition == LOSS else 0) + 1)
+    def received(sent: int, absences: int = 0) -> range:  # a user who is stopped does not read its last reply
+        return range(sent - totals["cancelled"], sent + (absences if condition == LOSS else 0) + 1)
 
     result.expect("starts of the application", truth.starts, 1 if condition == HEALTHY else 2)
-    result.expect("successful requests", succeeded, *received(truth.succeeded))
+    result.expect("successful requests", succeeded, *received(truth.succeeded, truth.absences))
     if truth.logged is not None:
         result.expect("requests, by the application's log", succeeded, *received(truth.logged))
 

@@ -48,6 +48,7 @@ def test_right_answers_match() -> None:
     [
         {"reported": 1},
         {"acknowledged": 8},
+        {"acknowledged": 10},
         {"requests": 23},
         {"condition": KILLED, "lost": 0, "reported": 0, "code": 0, "requests": 21},
         {"code": 0},
