@@ -26,8 +26,8 @@ Lane = Sequence[str]
 #: The lanes of a stage run side by side. Each job of the first stage needs the machine to itself. Those of the second
 #: wait for much of their time (tests/support/pacing.py).
 STAGES: Final[Sequence[Sequence[Lane]]] = (
-    [("workflow", "run", "newest-python")],
-    [("extended",), ("containers", "field"), ("stores", "newest-stores", "soak", "kubernetes")],
+    [("workflow", "run", "newest-python", "field")],
+    [("extended",), ("containers",), ("stores", "newest-stores", "soak", "kubernetes")],
 )
 JOBS: Final = tuple(name for stage in STAGES for lane in stage for name in lane)
 #: These test the manual. The results of the others stay valid when only the manual changes.
