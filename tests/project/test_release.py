@@ -194,12 +194,13 @@ def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: 
         ("tests/test_a.py", "abc"),
         ("tests/test_c.py", "c"),
         ("A.md", "d"),
+        ("tests/field/data.txt", "bc"),
     ],
 )
 def test_a_change_outdates_the_tests_that_depend_on_it(root: Path, changed: str, outdated: str) -> None:
     modules = {
         "a": "",
-        "b": "from tests.test_a import PLAN",
+        "b": "from tests.test_a import PLAN\nimport tests.field",
         "c": "from tests import (\n    test_b,\n)",
         "d": "import tests.pages",
     }

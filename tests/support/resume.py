@@ -2,7 +2,7 @@
 
 A job that repeats tests with other versions of programs names each repetition with `--variant`, which has its own file.
 A result is valid until a file changes that the test may depend on. That is every file except the test modules that
-it does not import, and except the manual and the benchmarks if none of its modules mentions them.
+it does not import, and except the manual, the benchmarks and tests/field if none of its modules mentions them.
 """
 
 import hashlib
@@ -25,13 +25,16 @@ _MODULE_NAME = re.compile(r"\b(tests(?:[./]\w+)*)(?: import (\([^)]*|.*))?")
 _MENTIONS = {
     "manual": re.compile(r"\bdocs\b|\.md\b|\bscripts(\.| import)"),
     "benchmarks": re.compile(r"\bbenchmarks\b"),
+    "tests/field": re.compile(r"\btests[./]field\b"),
 }
 
 
 def _part_of(name: str) -> str:
     if _TEST_MODULE.fullmatch(name):
         return "tests"
-    return "manual" if is_manual(name) else "benchmarks" if name.startswith("benchmarks/") else "common"
+    if is_manual(name):
+        return "manual"
+    return next((folder for folder in _MENTIONS if name.startswith(f"{folder}/")), "common")
 
 
 class Sources:
