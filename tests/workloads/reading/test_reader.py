@@ -76,6 +76,13 @@ def test_returned_id_is_no_count():
         assert reader_with(lookup=lambda _, key, known=answers: known.get(key)).read(writes).found["2"] == copies
 
 
+@pytest.mark.parametrize(("prefix", "digits"), [("0x", "9f" * 32), ("0x", "12345abc"), ("sha256:", "9f" * 32)])
+def test_unwritten_key_keeps_a_prefix_with_digits(prefix, digits):
+    keys = {unwritten_key(prefix + digits) for _ in range(20)}
+    assert len(keys) > 10
+    assert {len(bytes.fromhex(key.removeprefix(prefix))) for key in keys} == {len(digits) // 2}
+
+
 def test_unwritten_key_keeps_the_form():
     assert uuid.UUID(unwritten_key(str(uuid.uuid4())))
     assert 10**9 < int(unwritten_key("7")) < 2**31

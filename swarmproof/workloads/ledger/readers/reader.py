@@ -352,7 +352,9 @@ def unwritten_key(like: str) -> str:
     if like.isdigit():
         return number
     if sum(map(str.isdigit, like)) >= 6:
-        return re.sub(r"\d", lambda _: str(rng.randrange(10)), like)
+        # From the end, because a prefix such as "0x" or "sha256:" is part of the form.
+        digits = min(len(number), sum(map(str.isdigit, like.removeprefix("0x"))))
+        return re.sub(r"\d", lambda _: str(rng.randrange(10)), like[::-1], count=digits)[::-1]
     name, at, domain = like.partition("@")
     return f"{name[:-10] if len(name) > 15 else name}{number}{at}{domain}"
 
