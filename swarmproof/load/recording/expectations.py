@@ -1,6 +1,8 @@
 """Compares a result with what a script passed as `expect=`."""
 
+import re
 from collections.abc import Mapping
+from types import GenericAlias, UnionType
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import HIDDEN, redact
@@ -15,6 +17,8 @@ ANY: Final[Any] = ...
 #: With the first two, a check says that a result reports an error. The third is a mistake in the check.
 _NO_FINDINGS: Final = (ServerError, NotDone, NameError)
 _MISSING: Final = object()
+#: These look like conditions. Compared as values, they would blame the server for every reply.
+_UNSUPPORTED: Final = (set, frozenset, range, re.Pattern, GenericAlias, UnionType)
 # Values are shown in the records, cut.
 _SHOWN_CHARS: Final = 80
 # A value is redacted before it is cut, because a part of a secret may not be recognized. This bounds that work.
@@ -34,16 +38,12 @@ def wrong_result(expect: Any, result: Any) -> Wrong | None:
     """Compare a call's result with a value, a type, a dict of paths and values, or a function."""
     if type(expect) is dict and expect:
         return wrong_fields(expect, result)
-    if isinstance(expect, type):
-        # JSON has one type of number, and True is none.
-        is_right = type(result) is expect or (expect is float and type(result) is int)
-        return None if is_right else Wrong(PAYLOAD, f"the result is {type(result).__name__}, not {expect.__name__}")
-    if callable(expect):
+    if callable(expect) and not isinstance(expect, (type, GenericAlias)):
         return ask(expect, result, _NO_FINDINGS)
-    if type(expect) is tuple and type(result) is list:
-        expect = list(expect)
-    if result == expect and (type(result) is bool) == (type(expect) is bool):
+    if _matches(expect, result):
         return None
+    if isinstance(expect, type):
+        return Wrong(PAYLOAD, f"the result is {type(result).__name__}, not {expect.__name__}")
     return Wrong(
         PAYLOAD, f"the result is {_shown('', result)} instead of {_shown('', expect)}", "", _redacted("", expect)
     )
@@ -58,10 +58,26 @@ def wrong_fields(fields: Mapping[str, Any], body: Any) -> Wrong | None:
         path = str(key)
         if found is _MISSING:
             return Wrong(PAYLOAD, f"{path} is missing", expected=_redacted(path, value))
-        if found != value or isinstance(found, bool) != isinstance(value, bool):
+        if not _matches(value, found):
             detail = f"it is {_shown(path, found)} instead of {_shown(path, value)}"
             return Wrong(PAYLOAD, f"{path} has an unexpected value", detail, _redacted(path, value))
     return None
+
+
+def _matches(expect: Any, found: Any) -> bool:
+    """Compare two values. At any depth, a type or a function in `expect` is a condition. Raises TypeError."""
+    if isinstance(expect, type):
+        # JSON has one type of number, and True is none.
+        return type(found) is expect or (expect is float and type(found) is int)
+    if found == expect:
+        return (type(found) is bool) == (type(expect) is bool)
+    if isinstance(expect, _UNSUPPORTED) and type(found) is not type(expect):
+        raise TypeError(f"expect= cannot compare with a {type(expect).__name__}; use a value, a type or a function")
+    if isinstance(expect, dict) and isinstance(found, dict):
+        return expect.keys() == found.keys() and all(_matches(value, found[key]) for key, value in expect.items())
+    if isinstance(expect, list | tuple) and isinstance(found, list | tuple):
+        return len(expect) == len(found) and all(map(_matches, expect, found))
+    return callable(expect) and not ask(expect, found, _NO_FINDINGS)
 
 
 def field(body: Any, path: str) -> Any:

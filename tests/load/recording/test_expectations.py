@@ -1,0 +1,35 @@
+"""Conditions inside `expect=`, which HTTP and RPC users share."""
+
+import re
+
+import pytest
+
+from swarmproof.load.recording.expectations import wrong_result
+
+
+@pytest.mark.parametrize(
+    ("expect", "right", "wrong"),
+    [
+        (int, 7, True),
+        (float, 7, "7"),
+        (lambda count: count > 0, 1, 0),
+        (lambda count: count > 0, 1, None),
+        ((1, str), [1, "a"], [1, 2]),
+        ([int], [1], [1, 2]),
+        ([{"id": int}], [{"id": 1}], [{"id": None}]),
+        ([{"id": int}], [{"id": 1}], [{"id": 1, "other": 2}]),
+        ({1}, {1}, {2}),
+    ],
+)
+def test_a_condition_means_the_same_for_a_result_and_for_a_member(expect, right, wrong):
+    for value, is_wrong in ((right, False), (wrong, True)):
+        assert bool(wrong_result(expect, value)) == is_wrong
+        assert bool(wrong_result({"notes.count": expect}, {"notes": {"count": value}})) == is_wrong
+    assert wrong_result({"notes.count": expect}, {"notes": {}})
+
+
+@pytest.mark.parametrize("condition", [{1, 2}, range(3), re.compile("1"), list[int], int | None])
+def test_an_unsupported_condition_is_a_mistake_of_the_script(condition):
+    for expect in (condition, {"count": condition}):
+        with pytest.raises(TypeError):
+            wrong_result(expect, {"count": 1})
