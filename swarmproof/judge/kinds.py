@@ -119,7 +119,7 @@ KINDS: Final[dict[str, Kind]] = {
     "records": Kind(TEST),
     "observations": Kind(TEST),
     NOTHING_EXAMINED: Kind(TEST, "", "run longer, and make sure that the users' writes and reads succeed"),
-    FAILED_CHECKER: Kind(TEST, "", "install the workload's plugin, and check what the store's methods return"),
+    FAILED_CHECKER: Kind(TEST, "", "check what the store's methods return"),
     HARNESS_ERROR: Kind(TEST, "fix this error with the help of the logs in the run's nodes/, and run again"),
 }
 #: For the check of a plugin.

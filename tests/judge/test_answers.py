@@ -16,7 +16,7 @@ from swarmproof.judge import judge
 from swarmproof.judge.answers import decide
 from swarmproof.judge.case import Case
 from swarmproof.judge.judging import CHECKS, verdict_of
-from swarmproof.judge.kinds import KINDS, SYMPTOMS
+from swarmproof.judge.kinds import KINDS, LOST_WRITES, SYMPTOMS
 from swarmproof.judge.observations.rules import LASTING_OUTAGE, RULES
 from swarmproof.judge.questions import DATA, EFFECTS, FAILING, RECOVERY, REPLIES, TEST, Finding, Question
 from swarmproof.judge.stored_decision import decision_of
@@ -24,6 +24,7 @@ from swarmproof.judge.verdict import Check, Examined, Ruling, Verdict
 from swarmproof.judge.weighing import A_PASS, A_VIOLATION, ANY_RESULT, Doubt, weigh
 from swarmproof.records.histories import events
 from swarmproof.records.histories.ledgers import STALE_ENTRY_READS
+from swarmproof.records.run.deploys import Deploy
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.observations import Observation, append_observation
@@ -162,6 +163,18 @@ def test_losses_are_put_down_to_a_fault_only_if_all_lead_up_to_it(tmp_path, monk
     assert (loss.lost, loss.acknowledged, loss.fault, loss.before_s) == (2, 4, fault, 0.8 if fault else None)
     assert decision.reason == "orders: 2 of 4 acknowledged writes were lost" + " when db was killed" * bool(fault)
     assert decision.next_steps[0] == "try sync = on"
+
+
+@pytest.mark.parametrize("changes", [[], ["image"]])
+def test_a_loss_in_a_deploy_has_another_next_step_than_one_in_a_restart(tmp_path, changes):
+    shop, began_ns = Shop(tmp_path), time.monotonic_ns()
+    shop.write("a")
+    shop.write("b")
+    times = {"requested_ns": began_ns, "healed_ns": time.monotonic_ns()}
+    append_fault(shop.run, FaultRecord(1, "restart", "app", took_effect=True, deploy=Deploy("app", changes), **times))
+    shop.read("a")
+    finding = shop.judge().decision.problems[0]
+    assert (finding.loss.lost, finding.next_step != KINDS[LOST_WRITES].if_failed) == (1, bool(changes))
 
 
 def test_advice_stays_apart_from_its_sentence_through_the_records(tmp_path):

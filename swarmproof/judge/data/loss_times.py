@@ -17,6 +17,7 @@ _LOST: Final = ("lost", "lost_edits", "came_back", "wrong_contents")
 _RECENT_S: Final = 2.0
 _RECENT_PAUSES: Final = 3
 _VERBS: Final = {"kill": "was killed", "term": "was stopped", "pause": "was paused", "power": "lost power"}
+_SAME_DATA: Final = "check that both versions and any migration keep the same data, and that a restart alone loses none"
 
 
 def with_loss_times(check: Check, case: Case) -> Check:
@@ -28,6 +29,7 @@ def with_loss_times(check: Check, case: Case) -> Check:
     if (finding := findings_of(check)[0]).kind != LOST_WRITES:
         return check
     loss, when = LostWrites(lost, acknowledged, examined.what, bool(facts.get("lost_at_least"))), ""
+    next_step = finding.next_step
     marks = [mark for mark in facts.get("marks", ()) if mark["kind"] in _LOST]
     pause_s = ((examined.to_s or 0) - (examined.from_s or 0)) / max(acknowledged, 1)
     if sum(mark["count"] for mark in marks) == lost and (found := _fault_of(marks, pause_s, case)):
@@ -36,14 +38,17 @@ def with_loss_times(check: Check, case: Case) -> Check:
         when = f" at the time of the fault {fault.title!r}"
         if verb := _VERBS.get(fault.kind):
             when = f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
+        if any(FaultPeriod.of(one) == fault and one.deploy and one.deploy.changes for one in case.faults):
+            when, next_step = f" when a new version of {fault.victims} was deployed", next_step or _SAME_DATA
     if check.findings:
-        return stating(check, loss=loss)
+        return stating(check, loss=loss, next_step=next_step)
     acknowledged = facts.get("acknowledged", acknowledged) if check.family else acknowledged  # without a ledger's edits
     sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(acknowledged)} {loss.what}"
     sentence += f" {'was' if lost == 1 else 'were'} lost{when}"
     if duplicated := facts.get("duplicated_writes"):
         sentence += f", and {grouped(duplicated)} took effect more than once"
-    return stating(check, loss=loss, sentence=f"{finding.subject}: {sentence}" if finding.subject else sentence)
+    sentence = f"{finding.subject}: {sentence}" if finding.subject else sentence
+    return stating(check, loss=loss, sentence=sentence, next_step=next_step)
 
 
 def _fault_of(

@@ -121,6 +121,8 @@ def test_a_version_that_never_serves_is_unknown_and_the_old_one_goes_on(tmp_path
     run = Run(tmp_path, plan(fault, **keys))
     assert (run.code, run.check("faults")["verdict"]) == (EXIT_UNKNOWN, "unknown"), run.output
     assert words in run.check("faults")["reason"]
+    finding, *_ = run.directory.read_json("verdict.json")["findings"]
+    assert ("migration" in finding["next_step"]) == ("migrate" in fault)
     assert {one.version for one in run.served} == {"1"}
     late = {one.instance for one in run.served if one.at_ns > run.faults[0].healed_ns}
     assert late == {one.instance for one in run.served}

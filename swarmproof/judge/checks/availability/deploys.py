@@ -13,7 +13,7 @@ from swarmproof.judge.observations.rules import NO_RECOVERY
 from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.traffic.reach import Reach, Reached
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.deploys import MIGRATION, ROLLOUT, Deploy, Period
+from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, Period
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import BROKEN_VERSION
@@ -25,7 +25,8 @@ _LAST_SECONDS: Final = 2
 #: A version is not blamed for failures in a row that were likelier than this before it.
 _CHANCE: Final = 0.001
 _LONGER: Final = "give the new version more load: raise `rollback_after`, the run time or the users"
-_COMPLETE: Final = "make sure that the migration and the new version run, and that the load outlasts the deploy"
+#: What may have failed, by the first phase that was not completed.
+_AT_FAULT: Final = {MIGRATION: "the migration", ROLLBACK: "the old version"}
 _ROUTE: Final = "send more load to the new instances, by an address that leads only to this service"
 _ONLY_IDLE: Final = "its traffic could not be told from idle traffic, such as health checks"
 
@@ -51,7 +52,9 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     if deploy.changes and (failure := _failure(case, latency, fault, deploy, end_ns)):
         return Coverage(succeeded=_successes(case, latency, period) if period else 0, failure=failure)
     if fault.error:
-        return _gap(f"is a deploy that was not completed: {fault.error_line}", _COMPLETE)
+        phase = next((phase.name for phase in deploy.phases if not phase.is_complete), ROLLOUT)
+        step = f"make sure that {_AT_FAULT.get(phase, 'the new version')} runs, and that the load outlasts the deploy"
+        return _gap(f"is a deploy that was not completed: {fault.error_line}", step)
     if period is None or not _seconds_in(period):
         return _gap("did not test the new version: less than a whole second of load followed the rollout")
     if not (succeeded := _successes(case, latency, period)):

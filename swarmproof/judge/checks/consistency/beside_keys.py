@@ -33,7 +33,7 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     try:
         checker = checker_of(workload)
     except PluginError as error:
-        return _failed(workload, str(error))
+        return _failed(workload, str(error), "install the workload's plugin")
     asked = Asked(
         claim_for(workload, case.stated),
         start_ns=case.start_ns,
@@ -67,8 +67,8 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     ]
 
 
-def _failed(workload: str, why: str) -> list[Check]:
-    return [stating(Check(workload, UNKNOWN, why), kind=FAILED_CHECKER)]
+def _failed(workload: str, why: str, next_step: str = "") -> list[Check]:
+    return [stating(Check(workload, UNKNOWN, why), kind=FAILED_CHECKER, next_step=next_step)]
 
 
 def _rest_of(case: Case, checker: Checker, asked: Asked, check: Check, names: Collection[str]) -> Check | None:
