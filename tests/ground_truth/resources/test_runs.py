@@ -102,7 +102,8 @@ def test_a_write_that_a_deletion_may_hide_is_not_counted_as_checked(outcome):
     assert [one["deleted_unread"] for one in (blind, read, strict)] == [lost, 0, 0]
     assert blind["acknowledged_writes"] == outcome[1]["rows"]["idempotent"] + blind["deletions"]
     assert read["acknowledged_writes"] == strict["acknowledged_writes"] == 2 * creates
-    assert ("unchecked part", "idempotent") in [(one["kind"], one["subject"]) for one in outcome[0]["observations"]]
+    advised = [(one["kind"], one["subject"]) for one in outcome[0]["observations"] if one.get("next_step")]
+    assert ("unchecked part", "idempotent") in advised
 
 
 def test_a_resource_without_a_checked_update_says_so(outcome):

@@ -46,7 +46,7 @@ _MAX_REASONS: Final = 8
 MAX_LEFT_BEHIND: Final = 20
 #: A finding quotes so many characters of a race's problem, which may have a response in it.
 _QUOTED: Final = 80
-_BLIND: Final = "a DELETE is not known to fail for a missing object, so read each object just before deleting it"
+_BLIND: Final = Advised("a DELETE is not known to fail for a missing object", "read each object just before its DELETE")
 
 
 def _has_fault(asked: Asked, from_ns: int, until_ns: int) -> bool:
@@ -169,10 +169,10 @@ def _left_out(name: str, facts: ResourceFacts, unread: int) -> Iterator[str]:
     for field, why in facts.proof["dropped"].items():
         yield f"the field {field} of {name}: {why}"
     if unread:
-        yield f"whether {plural(unread, 'deleted object')} of {name} had been lost before: {_BLIND}"
+        yield prefixed(f"whether {plural(unread, 'deleted object')} of {name} had been lost before: ", _BLIND)
     reasons = sorted(facts.skipped.items(), key=lambda item: -len(item[1]))
     for (what, why), keys in reasons[:_MAX_REASONS]:
-        yield f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: {why}"
+        yield prefixed(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: ", why)
     if len(reasons) > _MAX_REASONS:
         yield f"objects of {name} for {plural(len(reasons) - _MAX_REASONS, 'further reason')}"
 
@@ -193,7 +193,7 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
         fields = ", ".join(f"{name}.{field}" for field in ignored)
         yield Observation(notes.UNCHECKED_PART, name, f"edits of {fields} succeed without effect")
     for text in parts[:_MAX_REASONS]:
-        yield Observation(notes.UNCHECKED_PART, name, f"the check left out {text}")
+        yield Observation(notes.UNCHECKED_PART, name, prefixed("the check left out ", text))
 
 
 def _hidden_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Observation]:

@@ -200,7 +200,8 @@ class _Narrowing:
         elif path and what == notes.OBJECT:
             self._release(path, why, is_doubtful=is_doubtful)
         elif path and what == notes.FIELDS:
-            self._leave_out(path, why, event.value.get("fields"))
+            advised = Advised(why, str(event.value.get("next_step", "")), in_full=why)
+            self._leave_out(path, advised, event.value.get("fields"))
 
     def _fate(self, mention: notes.Mention, request: Event) -> Fate:
         path = self._paths.get(mention.path)

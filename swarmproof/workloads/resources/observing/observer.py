@@ -396,7 +396,8 @@ class Observer:
             self._skip(key, notes.OBJECT, f"a {method} changed the id", removes=True)
         is_whole = routes.update.is_whole if routes.update and routes.update.method == method else method == "PUT"
         if is_whole and (omitted := [field.name for field in fields if field.name not in values]):
-            self._skip(key, notes.FIELDS, f"a {method} omitted it, which may reset it", omitted)
+            step = f'send every field; if {method} keeps the others, pass update=Endpoint("{method}", replaces=False)'
+            self._skip(key, notes.FIELDS, f"a {method} omitted it, which may reset it", omitted, next_step=step)
 
     def _qualify(self, call: Call, response: Any, key: str, unsure: Sequence[str]) -> None:
         """Note the fields whose values may be stored in another form, and a success that the script rejects."""
