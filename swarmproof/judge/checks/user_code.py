@@ -32,6 +32,11 @@ NAME = "user code"
 _NAMED = 3
 _KEPT = 20
 _CHECK_THE_RESPONSE = "each followed a failed request: check its response before using it, or add --tolerate exceptions"
+#: A fault does not explain these if no failed request was reported, because `fail_ratio` would leave them out.
+_CONNECTION_ERRORS = frozenset(
+    kind.__name__ for kind in (ConnectionError, ConnectionRefusedError, ConnectionResetError, BrokenPipeError)
+)
+_REPORT_IT = "catch OSError there, and pass it as exception= to the `request` event, so that it is a failed request"
 
 
 class _Finding(NamedTuple):
@@ -100,7 +105,8 @@ def check(case: Case) -> Check | None:
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
-    step = _CHECK_THE_RESPONSE if follow_failures else ""
+    is_unreported = found[0].place.exception in _CONNECTION_ERRORS and not raised[found[0].place].after_loss
+    step = _CHECK_THE_RESPONSE if follow_failures else _REPORT_IT if is_unreported else ""
     result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", step, in_full=reason), evidence)
     # Without a connection, `on_connect` has never stored what the tasks need.
     return _blame_requests(result, case, NEVER_WORKED if follow_failures else {NO_CONNECTION})

@@ -27,6 +27,7 @@ _CHANCE: Final = 0.001
 _LONGER: Final = "give the new version more load: raise `rollback_after`, the run time or the users"
 #: What may have failed, by the first phase that was not completed.
 _AT_FAULT: Final = {MIGRATION: "the migration", ROLLBACK: "the old version"}
+_FAILURES: Final = "look up those requests in the new version's log; if it only starts slowly, raise `rollback_after`"
 _ROUTE: Final = "send more load to the new instances, by an address that leads only to this service"
 _ONLY_IDLE: Final = "its traffic could not be told from idle traffic, such as health checks"
 
@@ -60,9 +61,9 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     if not (succeeded := _successes(case, latency, period)):
         return _gap("did not test the new version: no request succeeded after the rollout")
     if period[1] < load_end_ns and (broken := _broken_names(latency, fault, period)):
-        return _gap(f"deployed a version in which {name_some(broken)} never succeeded")
+        return _gap(f"deployed a version in which {name_some(broken)} never succeeded", _FAILURES)
     if period[1] < load_end_ns and (down := _names_down_at_end(case, latency, fault, period)):
-        return _gap(f"deployed a version in which {name_some(down)} had an outage until its end")
+        return _gap(f"deployed a version in which {name_some(down)} had an outage until its end", _FAILURES)
     # Connections that move to the other pods during the rollout stay there.
     if deploy.changes and (why := shared_targets(case).get(deploy.service)):
         return _gap(f"may not have tested the new version: {why}", _ROUTE)
