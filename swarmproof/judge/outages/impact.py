@@ -32,6 +32,7 @@ from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
     LATE_S,
+    SILENT,
     TOO_RARE,
     Incident,
     narrowed,
@@ -70,6 +71,9 @@ class Outages:
         begins_s, stops = [impact.begin_s for impact in impacts], [impact.stop for impact in impacts]
         for found in self.incidents:
             near = impacts[bisect_right(stops, found.first_s - 1) : bisect_right(begins_s, found.first_s + HANGS_S)]
+            is_push = self.requests.latency.evidence.role_of(found.name) is Role.PUSH
+            if is_push and any(_bounds_recovery(found, impact) for impact in near):
+                continue
             # The warm-up of --reset-stats does not excuse a name that worked and then broke.
             may_be_cold = found.is_suspicion or (found.has_ended and (found.is_cold_start or found.is_doubtful))
             is_cold = may_be_cold and found.last_s <= warm_s + 1
@@ -227,6 +231,13 @@ def _missed_the_restart(outage: Outage, impact: Impact) -> bool:
     if outage.state is not State.FAILS or outage.stuck_since_s is None or fault.kind in IN_TURN:
         return False
     return outage.stuck_since_s < impact.begin_s + (fault.times.away_s or math.inf)
+
+
+def _bounds_recovery(incident: Incident, impact: Impact) -> bool:
+    """Whether it is a silence that ended in time, and that `_add_doubt` has made a part of the recovery time."""
+    if incident.symptom != SILENT or not incident.has_ended or impact.fault.kind in IN_TURN:
+        return False
+    return impact.first <= incident.first_s and incident.end_s <= min(impact.resumed_s, impact.deadline_s)
 
 
 def _is_covered(incident: Incident, impact: Impact) -> bool:

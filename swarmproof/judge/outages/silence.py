@@ -88,10 +88,12 @@ class Demand:
 
     def silence(self, name: str, members: Sequence[str], gap: Gap, faults_s: Sequence[float]) -> Incident | None:
         """Return a gap of the names `members` as a silence; None if it is ordinary. Faults began at `faults_s`."""
-        is_with_fault = gap.is_final and any(abs(gap.after - int(at_s)) <= 1 for at_s in faults_s)
+        is_with_fault = any(abs(gap.after - int(at_s)) <= 1 for at_s in faults_s)
         is_busy, meanwhile = gap.missing >= MISSING_REQUESTS, self._meanwhile(members, gap)
-        if not (is_with_fault and is_busy):
-            if self._load_paused(gap) or not (meanwhile or (is_busy and gap.is_sudden)):
+        # A late push neither fails nor hangs, so its gap is all that shows of the fault, however light the load.
+        is_held_up = is_with_fault and not gap.is_final and self._latency.evidence.role_of(name) is Role.PUSH
+        if not (is_with_fault and gap.is_final and is_busy):
+            if self._load_paused(gap) or not (meanwhile or ((is_busy or is_held_up) and gap.is_sudden)):
                 return None
             if not meanwhile and self._users_moved_on(members, gap):
                 return None

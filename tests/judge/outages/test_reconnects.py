@@ -241,6 +241,13 @@ def test_an_exception_after_a_failed_request_has_its_own_next_step(follows_failu
     assert (problem.next_step == default_next_step(SCRIPT_EXCEPTION, UNKNOWN)) != follows_failure
 
 
+def test_a_connection_error_without_a_failed_request_has_its_own_next_step():
+    load = Session().at(CALL, range(25))
+    load.evidence.add_raised(Place(False, "ConnectionRefusedError", "load.py:9", "task"), "", None)
+    (problem,) = verdict_of(load.case()).decision.problems
+    assert (problem.kind, "exception=" in problem.next_step) == (SCRIPT_EXCEPTION, True)
+
+
 @pytest.mark.parametrize("status", [401, 500])
 def test_the_next_step_after_a_restart_depends_on_whom_the_server_blames(status):
     load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
@@ -297,3 +304,11 @@ def test_calls_without_a_login_are_not_counted_as_reconnects():
     case = Session().redial().send(CALL, 20).observe(SETUP_NOT_REPEATED, range(8, 25)).case()
     (noted,) = (finding for finding in verdict_of(case).decision.noted if finding.kind == SETUP_NOT_REPEATED)
     assert "17 later calls" in noted.sentence
+
+
+@pytest.mark.parametrize(("quiet", "verdict"), [((), VALID), (range(11, 14), UNKNOWN), (range(17, 20), VALID)])
+def test_a_few_pushes_that_a_fault_held_up_count_for_the_recovery_limit(quiet, verdict):
+    seconds = [second for second in range(25) if second not in quiet]
+    case = Session(faults=((10.5, 14),)).at(CALL, range(25), count=4).at(TICK, seconds, count=4).case(recovery="< 2s")
+    assert thresholds.check(case).verdict == verdict
+    assert thresholds.evaluate(case, "recovery", "< 6s")[1] is True
