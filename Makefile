@@ -24,7 +24,7 @@ help:
 	@echo "make test-extended   run the tests marked extended: long end-to-end variants"
 	@echo "make test-root   as root, run the tests marked root"
 	@echo "make test-truth   run the tests marked truth: verdicts and counts of simulated runs against the simulation's log"
-	@echo "make release-check   as root, run every CI job on HEAD without the exhaustive variants (over two hours; it resumes; ONLY='run soak' selects jobs)"
+	@echo "make release-check   as root, run every CI job on HEAD without the exhaustive variants (about two hours; it resumes; ONLY='run soak' selects jobs)"
 	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
 	@echo "make lint   ruff, mypy --strict, import layers, private names"
 	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"
