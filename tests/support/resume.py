@@ -48,7 +48,7 @@ class Sources:
     def _key_of(self, module: str) -> str:
         """Return a digest of all that the tests in this file may depend on."""
         used = self._with_imports(module)
-        text = b"".join(self._contents[name] for name in used).decode()
+        text = b"\n".join(self._contents[name] for name in used).decode()
         parts = {part for part, mention in _MENTIONS.items() if mention.search(text)}
         mentioned = [name for name in self._contents if _part_of(name) in parts]
         return self._common + self._digest([*sorted(used), *mentioned])
