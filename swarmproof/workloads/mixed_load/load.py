@@ -166,8 +166,11 @@ class MixedLoadUser(HttpUser):
             return
         is_last = objects.routes.can_delete and (lap + 1) % TURNS_PER_DELETION == 0
         if objects.fields:
-            objects.update(self.client, one, is_last=is_last)
-            objects.read(self.client, one)  # a later request may replace or delete this value
+            changes = objects.update(self.client, one, is_last=is_last)
+            # A later request may replace or delete this value.
+            if objects.read(self.client, one) and objects.keep_if_outdated(one, changes):
+                own.remove(one)
+                return
         if is_last:
             own.remove(one)
             objects.delete(self.client, one)

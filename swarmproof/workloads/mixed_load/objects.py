@@ -18,7 +18,7 @@ from swarmproof.records.plain_text import printable
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.declaration import RESOURCES
-from swarmproof.workloads.resources.documents import MISSING, token, value_at
+from swarmproof.workloads.resources.documents import MISSING, members, token, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.fields import Field
@@ -27,6 +27,8 @@ from swarmproof.workloads.resources.routes import Routes
 from swarmproof.workloads.resources.templates import Placeholder, fill, parts_of
 
 _TIMEOUT_S: Final = 30
+#: A process keeps so many outdated objects of a resource. Without a limit, stale reads would end all deletions.
+_MAX_OUTDATED: Final = 3
 #: Ids may be reused, so an object is changed only after a read has shown such a text.
 OUR_TEXT: Final = re.compile(r"\bsp[0-9a-f]{10}\b", re.IGNORECASE)
 
@@ -105,7 +107,7 @@ class Objects:
         self._shared: Created | None = None
         self._lock = RLock()
         self._has_had_id = self._has_lacked_id = self._was_blocked = self._was_replaced = False
-        self._create_status = 0
+        self._create_status = self._outdated = 0
         #: In turn, so that a short test edits each one. Edits just before a deletion take turns of their own, or the
         #: final read would never see those of every second field.
         self._edited, self._edited_last = itertools.cycle(self.fields), itertools.cycle(self.fields[::-1])
@@ -138,6 +140,7 @@ class Objects:
     def forget_shared(self) -> None:
         """The clean-up of the previous test has deleted it."""
         self._shared, self._was_blocked, self._was_replaced = None, False, False
+        self._outdated = 0
 
     def scope(self, client: Any) -> dict[str, Any]:
         values = {reference.name: reference.value(client) for reference in self._references}
@@ -194,8 +197,8 @@ class Objects:
             return bool(shown & one.texts if one.texts else shown)
         return False if read.status in ABSENT else None
 
-    def update(self, client: Any, one: Created, *, is_last: bool = False) -> None:
-        """Change one field. An update that replaces the object also sets those that have no value yet."""
+    def update(self, client: Any, one: Created, *, is_last: bool = False) -> dict[Field, Any]:
+        """Change one field, and return the acknowledged changes. A whole update also sets those without a value."""
         update, current = self.routes.update, one.edits.current
         assert update is not None
         fields = {
@@ -205,8 +208,20 @@ class Objects:
         changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}
         if one.texts:
             one.texts.update(_texts_in(changes))
-        if self._send(client, update, one.edits.request(update, changes)).ok:
-            current.update(changes)
+        if not self._send(client, update, one.edits.request(update, changes)).ok:
+            return {}
+        current.update(changes)
+        return changes
+
+    def keep_if_outdated(self, one: Created, changes: dict[Field, Any]) -> bool:
+        """Return whether to leave the object alone from now on, because its latest read lacked these changes.
+
+        Only the final read can tell a lost edit from a stale read, and a further edit or a deletion would prevent that.
+        """
+        if self._outdated >= _MAX_OUTDATED or not any(_lacks(one.edits.shown, *change) for change in changes.items()):
+            return False
+        self._outdated += 1
+        return True
 
     def delete(self, client: Any, one: Created) -> None:
         self.existing.pop(one.path, None)  # first, because another user may get the id before the response is here
@@ -240,6 +255,14 @@ class Objects:
             response = send(name=endpoint.path)
         self.interruptions.note(reply := Exchange.of(request, response))
         return reply
+
+
+def _lacks(document: Any, field: Field, value: Any) -> bool:
+    """Users do not know the place that the proof has learned for a field."""
+    if not field.values:
+        return value not in _texts_in(document)
+    shown = [found for path, found in members(document) if field.may_be_at(path)]
+    return bool(shown) and value not in shown
 
 
 def _texts_in(document: Any) -> set[str]:

@@ -305,3 +305,24 @@ def test_a_patch_that_resets_an_omitted_flag_is_no_pass(tmp_path, is_regression)
         done = run_briefly(tmp_path, "-t", "2s")
     kinds = [finding["kind"] for finding in verdict_in(tmp_path)["findings"]]
     assert (done.returncode, "unproved edits" in kinds) == (2, True), done.stdout
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("field", ["note", "lent"])
+def test_an_object_that_lost_an_edit_is_kept_for_the_final_read(tmp_path, field) -> None:
+    def lose(method, key, sent):
+        nonlocal is_proved
+        is_proved |= method == "DELETE" and key not in app.books  # the last request of the proof
+        if method != "PATCH" or not is_proved or len(lost) == 3:
+            return
+        if field in sent and sent[field] != app.books[key].get(field, sent[field]):
+            del sent[field]
+            lost.append(key)
+
+    lost, is_proved = [], False
+    with serving(Library("wide")) as app:
+        new_api(app, tmp_path)
+        app.intercept = lose
+        done = run_briefly(tmp_path, "-t", "15s")
+    counted = sum(check["evidence"].get("lost_edits") or 0 for check in verdict_in(tmp_path)["checks"])
+    assert (done.returncode, counted, app.books) == (1, len(lost), app.at_first), done.stdout
