@@ -12,6 +12,8 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     absence   {"path", "status"}: a mixed load took an object for lost, and did not count its read as a failure
     skip      {"path", "what", "why", "fields", "removes"}: something that cannot be checked; it lasts as long as its
               request. "removes" says that the request is expected to remove the object, unless the event fails
+    partial   {"path", "method", "fields", "form"}: an update that may replace its object omits these fields; it lasts
+              as long as its request. "form" is a digest of the method, the query and the names of the members
     links     {"mentions": [Mention]}: the objects that a request concerns; it lasts as long as the request
     seen      {"kind", "cause", "path", "is_absent", "changed"}: how reads of one differed before and after the request
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
@@ -33,6 +35,7 @@ FAILURE: Final = "failure"
 BLOCKED: Final = "blocked"
 ABSENCE: Final = "absence"
 SKIP: Final = "skip"
+PARTIAL: Final = "partial"
 LINKS: Final = "links"
 SEEN: Final = "seen"
 RACE: Final = "race"

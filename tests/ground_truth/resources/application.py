@@ -171,7 +171,8 @@ class Request:
             LOCK.acquire()
             if self.rows.get(key) is not row:
                 DAMAGE[self.name]["raced"] += 1
-        blank = {"title": "", "body": ""} if self.method == "PUT" or self.has("resets") else {}
+        resets = (self.method == "PUT" and not (self.has("merges") and "all" not in self.body)) or self.has("resets")
+        blank = {"title": "", "body": ""} if resets else {}
         OLD[self.place, key] = row
         row = self.rows[key] = row | blank | self.stored() | {"version": row["version"] + 1}
         if self.has("moves") and "title" in self.body:

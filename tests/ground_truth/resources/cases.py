@@ -29,6 +29,7 @@ _ONE_FIELD = {"fields": ["body"], "example": lambda: {"title": "own"}}
 CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
 CORE += ("reuse-put", "trims", "cached", "upsert", "racy-shared", "others", "actions", "noid")
 CORE += ("deleted-scope", "turns-a", "turns-b", "idempotent", "idempotent-read", "undeletable", "leaky")
+CORE += ("put-merges", "put-merges-damaged", "put-merges-both", "put-damaged")
 
 CASES = {
     "etag-login": Case(races=_HOLDS),
@@ -62,6 +63,13 @@ CASES = {
     "nested-twin": Case("two_parents", "unknown", "does not lead to it"),
     "reuse-put": Case("replace", says="replaces the whole object", races={"delete": "valid"}),
     "chosen-put": Case("replace", says="also succeeds after the deletion", races={"": ""}),
+    "put-merges": Case("put_in_part"),
+    "put-merges-damaged": Case("put_in_part", "invalid"),
+    "put-merges-read-damaged": Case("put_in_part", "invalid", options={"within": 1}),
+    "put-merges-both": Case("put_in_part", says="of 12 objects"),
+    "put-default": Case("put_in_part", says="of 12 objects"),
+    "put-read": Case("put_in_part", says="of 12 objects"),
+    "put-damaged": Case("put_in_part", "invalid"),
     "partly": Case("partly_applied"),
     "ignored": Case("set_state", "unknown", "the field state", options={"fields": ["title", "state"]}),
     "trims": Case("pad", "unknown", "no edit could be checked: the application may store"),

@@ -69,6 +69,11 @@ def test_what_was_left_out_qualifies_the_headline(outcome):
     assert ("actions" in noted, "etag-login" in noted) == (True, False)
 
 
+def test_only_a_put_that_may_reset_fields_asks_for_a_declaration(outcome):
+    steps = {one["subject"]: one.get("next_step") for one in outcome[0]["observations"]}
+    assert ("put-merges" in steps, "replaces=False" in steps["put-merges-both"]) == (False, True)
+
+
 def test_a_race_shows_its_requests_everywhere(outcome):
     verdict, truth, run = outcome
     checks = [check_named(verdict, f"race etag-racy {race}") for race in ("fields", "delete", "etag")]

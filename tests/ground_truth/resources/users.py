@@ -132,6 +132,16 @@ class Script:
             self.client.delete(path)
             self.client.get(path)
 
+    def put_in_part(self):
+        body = "" if "default" in self.name and self.number else self.text()
+        self.client.put(path := self.create(body=body), json={"title": self.text()})
+        if "read" in self.name:
+            self.client.get(path)
+        if "both" in self.name:
+            self.client.put(self.create(body=self.text()), json={"title": self.text(), "all": 1})
+        if "damaged" in self.name and not self.number:
+            self.harm(path, "wrong_contents" if "merges" in self.name else "lost_edits")
+
     def partly_applied(self):
         self.client.patch(path := self.create(), json={"title": self.text()})
         if not self.number:

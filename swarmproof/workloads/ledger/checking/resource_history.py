@@ -13,6 +13,7 @@ from swarmproof.records.histories.entry_values import digest_of, fields_of, from
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
+from swarmproof.workloads.ledger.checking.partial_updates import possible_resets
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
@@ -51,6 +52,8 @@ class ResourceFacts:
     #: For each DELETE that would succeed without its object too, the time since the read just before it, if any.
     blind_deletions: list[tuple[int, int] | None] = field(default_factory=list)
     foreign_edits: int = 0
+    #: The fields that a PUT has omitted. The final read records them, since it may show that they were kept.
+    omitted_fields: set[str] = field(default_factory=set)
     #: Some create has sent a unique text in a checked field, by which a duplicate would be recognized.
     has_unique_creates: bool = False
     #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
@@ -158,7 +161,8 @@ class _Narrowing:
         is_reused = any(len(path.creates) > 1 for path in self._paths.values())
         self._reuses_ids = is_reused or bool(facts.proof.get("reuses_ids"))
 
-    def apply(self, events: Iterable[Event]) -> None:
+    def apply(self, events: Sequence[Event]) -> None:
+        self._leave_out_resets([one for one in events if one.value["note"] == notes.PARTIAL and one.status != FAIL])
         links, writes = Links(self._facts.proof, self._fate), self._ledger.writes
         readers = {notes.SKIP: self._skip, notes.LINKS: links.add, notes.SEEN: links.add_seen}
         for event in events:
@@ -175,6 +179,14 @@ class _Narrowing:
                 writes.field_values.pop(row), known.fields & self._stored if known else self._stored
             ):
                 writes.field_values[row] = kept
+
+    def _leave_out_resets(self, updates: Sequence[Event]) -> None:
+        self._facts.omitted_fields = {name for update in updates for name in update.value["fields"]} & self._fields
+        # With within=, the reader waits only for the fields that were known to be checked before it began.
+        for path, method, names in possible_resets(updates, self._paths, uses_final_read=not self._within_ns):
+            why = f"a {method} omitted it, which may reset it"
+            step = f'send every field; if {method} keeps the others, pass update=Endpoint("{method}", replaces=False)'
+            self._leave_out(path, Advised(why, step, in_full=why), names)
 
     def _note_stranger(self, key: str, request: str) -> None:
         """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
@@ -200,8 +212,7 @@ class _Narrowing:
         elif path and what == notes.OBJECT:
             self._release(path, why, is_doubtful=is_doubtful)
         elif path and what == notes.FIELDS:
-            advised = Advised(why, str(event.value.get("next_step", "")), in_full=why)
-            self._leave_out(path, advised, event.value.get("fields"))
+            self._leave_out(path, why, event.value.get("fields"))
 
     def _fate(self, mention: notes.Mention, request: Event) -> Fate:
         path = self._paths.get(mention.path)

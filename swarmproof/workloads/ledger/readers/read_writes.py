@@ -111,7 +111,7 @@ class Expectations:
 
     @classmethod
     def of(cls, ledger: LedgerHistory, *, has_values: bool) -> "Expectations":
-        expected = cls()
+        expected = cls(fields=set(ledger.resource.omitted_fields if ledger.resource else ()))
         if has_values or any(step.kind != SAW for step in ledger.steps):
             for entry in cooperatively(Entries(ledger)):
                 expected._add(entry)

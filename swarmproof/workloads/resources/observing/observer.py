@@ -4,6 +4,7 @@ The block opens before the request is sent, so a request that is in flight at a 
 """
 
 import functools
+import hashlib
 import itertools
 import json
 import re
@@ -138,7 +139,17 @@ class Observer:
     def _send_edit(self, call: Call, send: Callable[[], Any], key: str, base_url: str) -> Any:
         body = None if call.method == "DELETE" else call.members(self._routes.update)
         edit = functools.partial(self._edit, call, send, key, base_url, body)
+        if omitted := self._omitted_fields(call.method, body):
+            note = {"path": key, "method": call.method, "fields": omitted, "form": _form(call, body)}
+            edit = functools.partial(self._send_noted, edit, notes.PARTIAL, **note)
         return self.send_linked(edit, list(self._members(key, body)))
+
+    def _omitted_fields(self, method: str, body: Any) -> list[str]:
+        """Return the fields that an edit does not send, if it may replace the whole object."""
+        update = self._routes.update
+        is_whole = update.is_whole if update and update.method == method else method == "PUT"
+        fields = self._declared.fields if is_whole and isinstance(body, dict) else ()
+        return [field.name for field in fields if value_at(body, field.in_update) is MISSING]
 
     def on_other_client(self, method: str, path: str) -> None:
         """Another client is sending a writing request."""
@@ -353,7 +364,7 @@ class Observer:
         if self._in_flight[key]:
             self._skip(key, notes.FIELDS, notes.SHARED)
         if call.method != "DELETE":
-            self._check_body(call.method, key, body, values)
+            self._check_body(call.method, key, body)
         elif not self._routes.delete.declares(call.query):
             self._skip(key, notes.FIELDS, notes.QUERY)
         response = None
@@ -381,9 +392,9 @@ class Observer:
                 self._owners.pop(key, None)
         return response
 
-    def _check_body(self, method: str, key: str, body: Any, values: Mapping[str, Any]) -> None:
+    def _check_body(self, method: str, key: str, body: Any) -> None:
         """Note what an edit may change besides the fields that it sends."""
-        fields, routes = self._declared.fields, self._routes
+        routes = self._routes
         if not isinstance(body, dict):
             self._skip(key, notes.OBJECT, f"a {method} had a body that is no JSON object, such as a form or JSON Patch")
             return
@@ -394,10 +405,6 @@ class Observer:
         ]
         if any(one is not MISSING and f"/{one}" not in key for one in ids):
             self._skip(key, notes.OBJECT, f"a {method} changed the id", removes=True)
-        is_whole = routes.update.is_whole if routes.update and routes.update.method == method else method == "PUT"
-        if is_whole and (omitted := [field.name for field in fields if field.name not in values]):
-            step = f'send every field; if {method} keeps the others, pass update=Endpoint("{method}", replaces=False)'
-            self._skip(key, notes.FIELDS, f"a {method} omitted it, which may reset it", omitted, next_step=step)
 
     def _qualify(self, call: Call, response: Any, key: str, unsure: Sequence[str]) -> None:
         """Note the fields whose values may be stored in another form, and a success that the script rejects."""
@@ -435,6 +442,12 @@ class Observer:
 
 def _listed(document: Any) -> list[Any]:
     return [item for _, value in leaves({"": document}) if isinstance(value, list) for item in value]
+
+
+def _form(call: Call, body: Any) -> str:
+    """A digest, because a query may hold a secret."""
+    parts = call.method, call.query, sorted(name for name, _ in leaves(body))
+    return hashlib.blake2s(ascii(parts).encode(), digest_size=8).hexdigest()
 
 
 def _shape(path: str) -> str:
