@@ -77,7 +77,7 @@ def _matches(expect: Any, found: Any) -> bool:
         return expect.keys() == found.keys() and all(_matches(value, found[key]) for key, value in expect.items())
     if isinstance(expect, list | tuple) and isinstance(found, list | tuple):
         return len(expect) == len(found) and all(map(_matches, expect, found))
-    return callable(expect) and not ask(expect, found, _NO_FINDINGS)
+    return callable(expect) and not ask(expect, found, _NO_FINDINGS, needs_answer=True)
 
 
 def field(body: Any, path: str) -> Any:
@@ -97,7 +97,9 @@ def field(body: Any, path: str) -> Any:
     return _MISSING
 
 
-def ask(function: Any, response: Any, passed_on: tuple[type[Exception], ...] = ()) -> Wrong | None:
+def ask(
+    function: Any, response: Any, passed_on: tuple[type[Exception], ...] = (), *, needs_answer: bool = False
+) -> Wrong | None:
     """Call a script's check. Its exceptions are findings, except those in `passed_on`."""
     try:
         said = function(response)
@@ -107,6 +109,8 @@ def ask(function: Any, response: Any, passed_on: tuple[type[Exception], ...] = (
         return Wrong(PAYLOAD, str(error) or "an assertion failed")
     except Exception as error:  # the response is not what the function thought
         return Wrong(PAYLOAD, f"{type(error).__name__} in the check", str(error))
+    if said is None and needs_answer:  # a failed re.match returns None too
+        raise TypeError("a function for a member of expect= returned None; return a bool")
     return Wrong(PAYLOAD, text) if said is not True and (text := error_in(said)) else None
 
 

@@ -33,3 +33,9 @@ def test_an_unsupported_condition_is_a_mistake_of_the_script(condition):
     for expect in (condition, {"count": condition}):
         with pytest.raises(TypeError):
             wrong_result(expect, {"count": 1})
+
+
+@pytest.mark.parametrize("state", ["paid", "open"])
+def test_a_function_for_a_member_must_give_a_clear_answer(state):
+    with pytest.raises(TypeError):
+        wrong_result({"state": lambda value: re.match("paid", value)}, {"state": state})
