@@ -10,6 +10,8 @@ import numpy as np
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.liveness import open_ledgers
 from swarmproof.judge.outages import costs, detection, figures, impact, periods, request_timeline, symptoms
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.availability import Availability
@@ -255,3 +257,8 @@ class Second:
     @property
     def count(self) -> int:
         return self.ok + self.failed + self.unknown
+
+
+def unrecovered_ledgers(case: Case, impacts: Sequence[detection.Impact]) -> list[str]:
+    """Return the names of `open_ledgers`."""
+    return [name for name, _ in open_ledgers(case, impacts)]

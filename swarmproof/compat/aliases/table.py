@@ -100,7 +100,10 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_POINTS": "load.fleet.monitoring.live_charts",
     },
     "judge.checks.availability.faults": {"DEADLY": "records.run.faults"},
-    "judge.checks.availability.liveness": {"impacts_in": _ADAPTERS, "NAMES_SHOWN": "compat.aliases.outages"},
+    "judge.checks.availability.liveness": {
+        "impacts_in": _ADAPTERS,
+        **_in("compat.aliases.outages", "NAMES_SHOWN unrecovered_ledgers"),
+    },
     "judge.counterexamples.explain": {
         **_in("judge.counterexamples.sentences", "MAX_VALUE_CHARS shown"),
         "sentence_of": _ADAPTERS,

@@ -116,7 +116,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
             verdict, reason = writes.verdict, writes.reason
         if verdict != VALID and not decisive:
             brief = reason
-    for ledger, was_tried in _open_ledgers(case, impacts) if verdict == VALID else ():
+    for ledger, was_tried in open_ledgers(case, impacts) if verdict == VALID else ():
         text = _undecided(case, _why_open(ledger, was_tried))
         if was_tried and end_s >= last.deadline_s:
             step = "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
@@ -144,7 +144,7 @@ def doubts_of_writes(case: Case) -> Iterator[tuple[float, str]]:
     if not case.impacts:
         return
     accounting, last = Accounting(case), case.impacts[-1]
-    for ledger, was_tried in _open_ledgers(case, case.impacts):
+    for ledger, was_tried in open_ledgers(case, case.impacts):
         if not accounting.explanation(Observation(OPEN_OUTAGE, ledger, "")):
             yield math.inf, _why_open(ledger, was_tried)
     writes = check_writes(case, last.bound_s)
@@ -345,13 +345,11 @@ def _writes(case: Case) -> tuple[Ints, Ints, Bools]:
     )
 
 
-def unrecovered_ledgers(case: Case, impacts: Sequence[Impact]) -> list[str]:
-    """Return the names of the ledgers whose writes succeeded once, and failed, hung or ceased after a fault."""
-    return [name for name, _ in _open_ledgers(case, impacts)]
+def open_ledgers(case: Case, impacts: Sequence[Impact]) -> Iterator[tuple[str, bool]]:
+    """Yield each ledger whose writes succeeded once, and failed, hung or ceased after a fault.
 
-
-def _open_ledgers(case: Case, impacts: Sequence[Impact]) -> Iterator[tuple[str, bool]]:
-    """Yield each of those, and whether it failed until the last heal or the end of the load."""
+    The flag says whether they failed until the last heal or the end of the load.
+    """
     ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
     if LEDGER in case.events.others:
         ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
