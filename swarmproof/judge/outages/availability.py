@@ -10,6 +10,7 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages import old_seconds
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.message_ages import bursts_without_ages
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Burst, Ending
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
@@ -145,7 +146,8 @@ class Availability(Timeline):
         usual = self.histogram(None, self.usual_until)
         #: The time in which a response usually comes, and the least that it takes.
         self.usual_s = usual.percentile_us(99) / US_PER_S
-        if usual_until is None:  # the first responses may be those that hung
+        # The first responses may be those that hung, or have the age of messages from before the load.
+        if usual_until is None or self.usual_s > usual_until - self.begin_s + HANGS_S:
             median_s = self.histogram(None, None).percentile_us(50) / US_PER_S
             self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, median_s))
         self.quickest_s = 0.0 if self.blur_s else min(usual.min_us / US_PER_S, self.usual_s)
@@ -211,7 +213,10 @@ class Availability(Timeline):
         coalesced = 0
         for name in names:
             pause()
-            bursts = list(latency.bursts(name) if latency.has_bursts else old_seconds.bursts_of(latency, name, history))
+            if latency.has_bursts:
+                bursts = list(bursts_without_ages(latency, name))
+            else:
+                bursts = list(old_seconds.bursts_of(latency, name, history))
             failed = [burst for burst in bursts if burst.ending in _FAILING]
             others += failed
             # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.

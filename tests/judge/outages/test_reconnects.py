@@ -312,3 +312,24 @@ def test_a_few_pushes_that_a_fault_held_up_count_for_the_recovery_limit(quiet, v
     case = Session(faults=((10.5, 14),)).at(CALL, range(25), count=4).at(TICK, seconds, count=4).case(recovery="< 2s")
     assert thresholds.check(case).verdict == verdict
     assert thresholds.evaluate(case, "recovery", "< 6s")[1] is True
+
+
+@pytest.mark.parametrize(("limit", "is_met"), [("< 2s", False), ("< 6s", True)])
+def test_a_gap_in_busy_pushes_meets_only_a_limit_that_is_longer(limit, is_met):
+    load = Session(faults=((10.5, 14),)).send(CALL, 20).at(TICK, [*range(11), *range(14, 25)], count=100)
+    assert (thresholds.check(load.case(recovery=limit)).verdict == VALID) == is_met
+
+
+@pytest.mark.parametrize("age_s", [60, 1.8e9])
+@pytest.mark.parametrize(
+    ("faults", "hang_until_s", "verdict"),
+    [((), 0, UNKNOWN), ((), 9, UNKNOWN), (((5, 8),), 0, UNKNOWN), (((5, 8),), 9, MISSED)],
+)
+def test_a_reported_time_from_before_the_load_is_no_outage_and_meets_no_limit(age_s, faults, hang_until_s, verdict):
+    load = Session(faults=faults).send(CALL, 10, takes=lambda at_s: max(hang_until_s - at_s, 0) * (at_s > 5) + 0.005)
+    load.evidence.heard.add(CALL)
+    for _ in range(3):
+        load.recorder.record(CALL, load.ns(-age_s), load.ns(-age_s), load.ns(0.01))
+    case = load.case(recovery="< 2s")
+    assert thresholds.check(case).verdict == verdict
+    assert hang_until_s or not case.outages.incidents

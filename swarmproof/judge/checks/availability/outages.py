@@ -24,6 +24,7 @@ from swarmproof.judge.observations.rules import (
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
+from swarmproof.judge.outages.message_ages import names_with_ages
 from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
@@ -311,6 +312,9 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
     """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield period_s, describe_unconfirmed(period_s)
+    for name in names_with_ages(case.outages.requests.latency):
+        text = f"{name} has response times that began before the load, which can hide a hang"
+        yield math.inf, Advised(text, "record the age of a message with a Metric, and not as a response time")
     if shortage := case.outages.closing.shortage:
         yield math.inf, Advised(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:
