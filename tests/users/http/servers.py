@@ -96,9 +96,10 @@ class Scripted(MisbehavingServer):
             peer.received[:] = rest
             self.heads.append(head)
             answer = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
+            closes = answer is None or self.then_close  # a test may change it as soon as it has the answer
             if answer is not None:
                 self.send(peer, self.on_head(head) if self.on_head is not None else answer)
-            if answer is None or self.then_close:
+            if closes:
                 self.close(peer)
                 return
 
