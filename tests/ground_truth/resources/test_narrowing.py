@@ -101,3 +101,13 @@ def test_a_field_that_fails_its_proof_has_lost_edits_only_if_it_once_passed_and_
     narrow(ledger, Story().add("note", proof).add("note", {"note": notes.PLAN, "proved": proved}).events[-2:])
     evidence = check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
     assert (evidence["lost_edits"], evidence["wrong_contents"]) == (lost, 0)
+
+
+@pytest.mark.parametrize("has_edit", [False, True])
+def test_a_value_that_the_proof_lost_counts_if_the_script_edits(has_edit):
+    story = Story().write("x", {"a": FIRST, "b": FIRST}, id="/notes/1")
+    if has_edit:
+        story.change("/notes/1", {"a": OTHER})
+    proof = {"note": notes.PROOF, "fields": ["a"], "reset": ["b"], "dropped": {"b": "a PUT of c changed it"}}
+    facts = narrow(ledgers_in(story.events)["orders"], Story().add("note", proof).events[-1:])
+    assert facts.reset_fields == (["b"] if has_edit else [])

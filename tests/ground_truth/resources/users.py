@@ -142,6 +142,15 @@ class Script:
         if "damaged" in self.name and not self.number:
             self.harm(path, "wrong_contents" if "merges" in self.name else "lost_edits")
 
+    def put_twice(self):
+        """No read follows the first PUT, unless the name says so. The damage concerns the second one, or `body`."""
+        self.client.put(path := self.create(body=self.text(), folder=self.text()), json={"title": self.text()})
+        if "read" in self.name:
+            self.client.get(path)
+        self.client.put(path, json={"folder" if "three" in self.name else "body": self.text()})
+        if "damaged" in self.name and not self.number:
+            self.harm(path, "wrong_contents" if "three" in self.name else "lost_edits")
+
     def partly_applied(self):
         self.client.patch(path := self.create(), json={"title": self.text()})
         if not self.number:

@@ -7,19 +7,30 @@ object, so each form of request needs its own evidence.
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from swarmproof.judge.foreign.events import Event
-from swarmproof.records.histories.entry_values import digest_of, fields_of
-from swarmproof.records.histories.ledgers import CHANGE, SAW
+from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
+from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
+from swarmproof.records.histories.operations import OK
 from swarmproof.workloads.ledger.checking.resource_paths import PathHistory
 from swarmproof.workloads.ledger.checking.reused_ids import digests, is_generated_text
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED
 
 
+class _Sent(NamedTuple):
+    """The latest value of a field, and the position of the step that sent it."""
+
+    position: int
+    digest: str
+    #: Only this edit explains the value, so a read that shows it is neither stale nor follows the loss of the edit.
+    is_new: bool
+
+
 def possible_resets(
     updates: Sequence[Event], paths: Mapping[str, PathHistory], *, uses_final_read: bool
-) -> Iterator[tuple[PathHistory, str, list[str]]]:
-    """Yield the object, the method and the omitted fields that no reads have shown to be kept, for `partial` notes."""
+) -> Iterator[tuple[PathHistory, Event, set[str]]]:
+    """Yield the object, the update and the omitted fields that no reads have shown to be kept, for `partial` notes."""
     updates = [update for update in updates if update.value["path"] in paths]
     unchanged = {
         key: _unchanged_by_edit(paths[key], uses_final_read=uses_final_read)
@@ -31,33 +42,49 @@ def possible_resets(
         position = bisect_left(path.steps, update.call_ns, key=lambda step: step.call_ns)
         for name, digest in unchanged[path.key].get(position, ()):
             kept[update.value["form"], name].add(digest)
-    for note in (update.value for update in updates):
+    for update in updates:
+        note = update.value
         # A single value may be the default, to which the field is reset.
-        if names := [name for name in note["fields"] if len(kept[note["form"], name]) < 2]:
-            yield paths[note["path"]], note["method"], names
+        if names := {name for name in note["fields"] if len(kept[note["form"], name]) < 2}:
+            yield paths[note["path"]], update, names
+
+
+def written_after(path: PathHistory, update: Event, names: set[str]) -> set[str]:
+    """Return the fields that a later edit has set. The final read must show those, whatever the update did."""
+    found: set[str] = set()
+    if update.status != OK or update.return_ns is None or len(path.creates) > 1:
+        return found
+    for step in reversed(path.steps):
+        if step.kind == DELETE or step.call_ns < update.return_ns or found == names:
+            break
+        if step.kind == CHANGE and step.outcome == ACKNOWLEDGED:
+            found |= names & digests(step.values).keys()
+    return found
 
 
 def _unchanged_by_edit(path: PathHistory, *, uses_final_read: bool) -> dict[int, set[tuple[str, str]]]:
-    """By the position of an edit, return the earlier values that the next read showed together with its effect."""
+    """By the position of an edit, return the earlier values that a later read showed together with its effect."""
     if len(path.creates) > 1 or path.has_overlap():
         return {}
-    found, written = {}, digests(path.creates[0].values)
-    earlier = set(written.items())
-    next_reads = [step.values if step.kind == SAW else None for step in path.steps[1:]]
-    next_reads.append(path.final if uses_final_read else None)
-    for position, (step, read) in enumerate(zip(path.steps, next_reads, strict=False)):
-        if step.kind != CHANGE:
-            continue
-        sent, shown = digests(step.values), digests(read).items()
-        # A stale read, or one after a lost edit, shows the earlier values too.
-        new = {
-            (name, digest_of(token))
-            for name, token in fields_of(step.values)
-            if name in written or is_generated_text(token)
-        } - earlier
-        if step.outcome == ACKNOWLEDGED:
-            if new & shown:
-                found[position] = written.items() & shown
-            written |= sent
-        earlier.update(sent.items())
+    found: dict[int, set[tuple[str, str]]] = defaultdict(set)
+    latest = {name: _Sent(-1, digest, is_new=False) for name, digest in digests(path.creates[0].values).items()}
+    earlier = {(name, sent.digest) for name, sent in latest.items()}
+
+    def add_read(values: Values | None) -> None:
+        read = digests(values)
+        shown = {name: sent for name, sent in latest.items() if read.get(name) == sent.digest}
+        for position in {sent.position for sent in shown.values() if sent.is_new}:
+            found[position].update((name, sent.digest) for name, sent in shown.items() if sent.position < position)
+
+    for position, step in enumerate(path.steps):
+        if step.kind == SAW:
+            add_read(step.values)
+        elif step.kind == CHANGE:
+            for name, token in fields_of(step.values):
+                digest = digest_of(token)
+                is_new = (name, digest) not in earlier and (name in latest or is_generated_text(token))
+                latest[name] = _Sent(position, digest, is_new and step.outcome == ACKNOWLEDGED)
+                earlier.add((name, digest))
+    if uses_final_read:
+        add_read(path.final)
     return found

@@ -13,7 +13,7 @@ from swarmproof.records.histories.entry_values import digest_of, fields_of, from
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
-from swarmproof.workloads.ledger.checking.partial_updates import possible_resets
+from swarmproof.workloads.ledger.checking.partial_updates import possible_resets, written_after
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
@@ -58,8 +58,9 @@ class ResourceFacts:
     has_unique_creates: bool = False
     #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
     unproved_edits: Counter[str] = field(default_factory=Counter)
-    #: Of a mixed load: the fields that the proof saw reset by an update, and those that the load had no time to edit.
+    #: If the load has updates, the fields whose values an update lost in the proof.
     reset_fields: list[str] = field(default_factory=list)
+    #: The fields that a mixed load had no time to edit.
     unedited_fields: list[str] = field(default_factory=list)
     #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
     left_behind: list[str] = field(default_factory=list)
@@ -85,6 +86,8 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
     sent = (token for values in ledger.writes.field_values.values() for token in tokens_of(values))
     facts.has_unique_creates = any(map(is_generated_text, sent))
+    if plan.get("edits_all") or any(step.kind == CHANGE and step.outcome == ACKNOWLEDGED for step in facts.all_steps):
+        facts.reset_fields = list(dict.fromkeys(proof.get("reset", ())))
     if plan.get("edits_all"):
         _expect_all_edits(facts)
     for note in found[notes.CLEANED]:
@@ -121,7 +124,6 @@ def _restore_frozen_fields(ledger: LedgerHistory, facts: ResourceFacts) -> None:
 def _expect_all_edits(facts: ResourceFacts) -> None:
     """A mixed load edits every field, so what the proof saw of one counts even if the load ended before its turn."""
     facts.unproved_edits |= Counter(facts.proof.get("ignored_by_update", ()))
-    facts.reset_fields = list(dict.fromkeys(facts.proof.get("reset", ())))
     changes = (step for step in facts.all_steps if step.kind == CHANGE and step.outcome == ACKNOWLEDGED)
     if edited := {name for step in changes for name, _ in fields_of(step.values)}:
         facts.unedited_fields = [name for name in facts.proof.get("fields", ()) if name not in edited]
@@ -183,10 +185,13 @@ class _Narrowing:
     def _leave_out_resets(self, updates: Sequence[Event]) -> None:
         self._facts.omitted_fields = {name for update in updates for name in update.value["fields"]} & self._fields
         # With within=, the reader waits only for the fields that were known to be checked before it began.
-        for path, method, names in possible_resets(updates, self._paths, uses_final_read=not self._within_ns):
+        for path, update, names in possible_resets(updates, self._paths, uses_final_read=not self._within_ns):
+            path.final_only |= names
+            method = update.value["method"]
             why = f"a {method} omitted it, which may reset it"
             step = f'send every field; if {method} keeps the others, pass update=Endpoint("{method}", replaces=False)'
-            self._leave_out(path, Advised(why, step, in_full=why), names)
+            if unknown := names - written_after(path, update, names):
+                self._leave_out(path, Advised(why, step, in_full=why), unknown)
 
     def _note_stranger(self, key: str, request: str) -> None:
         """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""

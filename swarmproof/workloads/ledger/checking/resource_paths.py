@@ -29,6 +29,8 @@ class PathHistory:
     creates: list[Step] = field(default_factory=list)
     steps: list[Step] = field(default_factory=list)
     checks_deletions: bool = True
+    #: A PUT may have reset these for a while, so reads during the load are not compared in them.
+    final_only: frozenset[str] = frozenset()
     #: Reads during the load are compared if they ended before.
     reads_until_ns: int = LARGEST
     #: The requests that may have removed it: whether that is in doubt, their start and their description.
@@ -39,6 +41,8 @@ class PathHistory:
         return [step for step in self.steps if step.kind in kinds and step.outcome != REFUSED]
 
     def kept(self, step: Step) -> Values:
+        if step.kind == SAW:
+            return only_fields(step.values, self.fields - self.final_only)
         return only_fields(step.values, self.fields & self.stored if step.kind == WRITE else self.fields)
 
     def agrees(self, writes: Iterable[Step], shown: Values | None) -> bool:
