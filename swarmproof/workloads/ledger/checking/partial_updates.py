@@ -49,17 +49,22 @@ def possible_resets(
             yield paths[note["path"]], update, names
 
 
-def written_after(path: PathHistory, update: Event, names: set[str]) -> set[str]:
-    """Return the fields that a later edit has set. The final read must show those, whatever the update did."""
-    found: set[str] = set()
-    if update.status != OK or update.return_ns is None or len(path.creates) > 1:
-        return found
-    for step in reversed(path.steps):
-        if step.kind == DELETE or step.call_ns < update.return_ns or found == names:
-            break
-        if step.kind == CHANGE and step.outcome == ACKNOWLEDGED:
-            found |= names & digests(step.values).keys()
+def last_edits_ns(path: PathHistory) -> dict[str, int]:
+    """By field, return when the acknowledged edit was sent that the final read must show."""
+    found: dict[str, int] = {}
+    for step in path.steps if len(path.creates) == 1 else ():
+        if step.kind == DELETE:
+            found.clear()
+        elif step.kind == CHANGE and step.outcome == ACKNOWLEDGED:
+            found.update((name, step.call_ns) for name, _ in fields_of(step.values))
     return found
+
+
+def written_after(update: Event, edits_ns: Mapping[str, int]) -> set[str]:
+    """Return the fields that a later edit has set, whatever the update did to them."""
+    if update.status != OK or update.return_ns is None:
+        return set()
+    return {name for name, sent_ns in edits_ns.items() if sent_ns >= update.return_ns}
 
 
 def _unchanged_by_edit(path: PathHistory, *, uses_final_read: bool) -> dict[int, set[tuple[str, str]]]:

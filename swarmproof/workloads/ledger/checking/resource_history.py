@@ -3,6 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Final
 
 from swarmproof.core.advice import Advised
@@ -13,7 +14,7 @@ from swarmproof.records.histories.entry_values import digest_of, fields_of, from
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
-from swarmproof.workloads.ledger.checking.partial_updates import possible_resets, written_after
+from swarmproof.workloads.ledger.checking.partial_updates import last_edits_ns, possible_resets, written_after
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
@@ -184,13 +185,14 @@ class _Narrowing:
 
     def _leave_out_resets(self, updates: Sequence[Event]) -> None:
         self._facts.omitted_fields = {name for update in updates for name in update.value["fields"]} & self._fields
+        edits_ns = cache(lambda key: last_edits_ns(self._paths[key]))
         # With within=, the reader waits only for the fields that were known to be checked before it began.
         for path, update, names in possible_resets(updates, self._paths, uses_final_read=not self._within_ns):
             path.final_only |= names
             method = update.value["method"]
             why = f"a {method} omitted it, which may reset it"
             step = f'send every field; if {method} keeps the others, pass update=Endpoint("{method}", replaces=False)'
-            if unknown := names - written_after(path, update, names):
+            if unknown := names - written_after(update, edits_ns(path.key)):
                 self._leave_out(path, Advised(why, step, in_full=why), unknown)
 
     def _note_stranger(self, key: str, request: str) -> None:
