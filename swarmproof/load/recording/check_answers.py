@@ -6,10 +6,12 @@ from typing import Final
 _BOOLS: Final = ("bool", "bool_")
 
 
-def error_in(answer: object) -> str:
+def error_in(answer: object, *, needs_answer: bool = False) -> str:
     """Return what the check found wrong, or "". Raises TypeError for an ambiguous answer, such as 0 or []."""
     if isinstance(answer, str):
         return answer
+    if answer is None and needs_answer:  # a failed re.match returns None too
+        raise TypeError("a function for a member of expect= returned None; return a bool")
     if answer is None:  # it only asserts
         return ""
     if type(answer).__name__ in _BOOLS:

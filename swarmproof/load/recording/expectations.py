@@ -38,7 +38,7 @@ def wrong_result(expect: Any, result: Any) -> Wrong | None:
     """Compare a call's result with a value, a type, a dict of paths and values, or a function."""
     if type(expect) is dict and expect:
         return wrong_fields(expect, result)
-    if callable(expect) and not isinstance(expect, (type, GenericAlias)):
+    if _is_function(expect):
         return ask(expect, result, _NO_FINDINGS)
     if _matches(expect, result):
         return None
@@ -58,10 +58,19 @@ def wrong_fields(fields: Mapping[str, Any], body: Any) -> Wrong | None:
         path = str(key)
         if found is _MISSING:
             return Wrong(PAYLOAD, f"{path} is missing", expected=_redacted(path, value))
-        if not _matches(value, found):
+        if _is_function(value):
+            if wrong := ask(value, found, _NO_FINDINGS, needs_answer=True):
+                # The function's message may quote a secret without its name.
+                message = "" if HIDDEN in _redacted(path, found) else f", and the check says {_shown('', wrong.text)}"
+                return Wrong(PAYLOAD, f"{path} has an unexpected value", f"it is {_shown(path, found)}{message}")
+        elif not _matches(value, found):
             detail = f"it is {_shown(path, found)} instead of {_shown(path, value)}"
             return Wrong(PAYLOAD, f"{path} has an unexpected value", detail, _redacted(path, value))
     return None
+
+
+def _is_function(expect: Any) -> bool:
+    return callable(expect) and not isinstance(expect, (type, GenericAlias))
 
 
 def _matches(expect: Any, found: Any) -> bool:
@@ -109,9 +118,7 @@ def ask(
         return Wrong(PAYLOAD, str(error) or "an assertion failed")
     except Exception as error:  # the response is not what the function thought
         return Wrong(PAYLOAD, f"{type(error).__name__} in the check", str(error))
-    if said is None and needs_answer:  # a failed re.match returns None too
-        raise TypeError("a function for a member of expect= returned None; return a bool")
-    return Wrong(PAYLOAD, text) if said is not True and (text := error_in(said)) else None
+    return Wrong(PAYLOAD, text) if said is not True and (text := error_in(said, needs_answer=needs_answer)) else None
 
 
 def _redacted(path: str, value: Any) -> str:

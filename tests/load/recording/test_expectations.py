@@ -39,3 +39,12 @@ def test_an_unsupported_condition_is_a_mistake_of_the_script(condition):
 def test_a_function_for_a_member_must_give_a_clear_answer(state):
     with pytest.raises(TypeError):
         wrong_result({"state": lambda value: re.match("paid", value)}, {"state": state})
+
+
+@pytest.mark.parametrize("name", ["state", "password"])
+def test_the_message_of_a_function_for_a_member_is_shown_unless_it_may_quote_a_secret(name):
+    body = {"user": {name: "hunter2hunter2"}}
+    for expect in ({f"user.{name}": lambda value: f"bad {value}"}, {"user": lambda user: f"bad {user[name]}"}):
+        wrong = wrong_result(expect, body)
+        assert ("bad hunter2hunter2" in wrong.detail) == ("hunter2" in str(wrong)) == (name == "state")
+        assert "lambda" not in str(wrong)
