@@ -177,6 +177,16 @@ def test_a_loss_in_a_deploy_has_another_next_step_than_one_in_a_restart(tmp_path
     assert (finding.loss.lost, finding.next_step != KINDS[LOST_WRITES].if_failed) == (1, bool(changes))
 
 
+def test_a_loss_without_a_fault_is_not_blamed_on_syncing(tmp_path):
+    shop = Shop(tmp_path)
+    shop.write("a")
+    shop.write("b")
+    shop.read("a")
+    finding = shop.judge().decision.problems[0]
+    assert (finding.kind, finding.loss.lost) == (LOST_WRITES, 1)
+    assert finding.next_step not in ("", KINDS[LOST_WRITES].if_failed)
+
+
 def test_advice_stays_apart_from_its_sentence_through_the_records(tmp_path):
     text, shop, run = Advised("a; b", "c; d"), Shop(tmp_path / "shop"), a_run(tmp_path, answered())
     shop.write("a")

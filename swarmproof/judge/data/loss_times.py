@@ -18,6 +18,7 @@ _RECENT_S: Final = 2.0
 _RECENT_PAUSES: Final = 3
 _VERBS: Final = {"kill": "was killed", "term": "was stopped", "pause": "was paused", "power": "lost power"}
 _SAME_DATA: Final = "check that both versions and any migration keep the same data, and that a restart alone loses none"
+_WITHOUT_FAULT: Final = "see in the server's log whether those writes (--details) were never stored, or undone later"
 
 
 def with_loss_times(check: Check, case: Case) -> Check:
@@ -29,7 +30,7 @@ def with_loss_times(check: Check, case: Case) -> Check:
     if (finding := findings_of(check)[0]).kind != LOST_WRITES:
         return check
     loss, when = LostWrites(lost, acknowledged, examined.what, bool(facts.get("lost_at_least"))), ""
-    next_step = finding.next_step
+    next_step = finding.next_step or ("" if case.fault_periods else _WITHOUT_FAULT)
     marks = [mark for mark in facts.get("marks", ()) if mark["kind"] in _LOST]
     pause_s = ((examined.to_s or 0) - (examined.from_s or 0)) / max(acknowledged, 1)
     if sum(mark["count"] for mark in marks) == lost and (found := _fault_of(marks, pause_s, case)):
