@@ -29,7 +29,7 @@ _ONE_FIELD = {"fields": ["body"], "example": lambda: {"title": "own"}}
 CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
 CORE += ("reuse-put", "trims", "cached", "upsert", "racy-shared", "others", "actions", "noid")
 CORE += ("deleted-scope", "turns-a", "turns-b", "idempotent", "idempotent-read", "undeletable", "leaky")
-CORE += ("put-merges", "put-merges-damaged", "put-merges-both", "put-damaged")
+CORE += ("put-merges", "put-merges-damaged", "put-merges-both", "put-damaged", "put-three")
 
 CASES = {
     "etag-login": Case(races=_HOLDS),
@@ -70,6 +70,7 @@ CASES = {
     "put-twice": Case("put_twice", says="of 12 objects"),
     "put-twice-read": Case("put_twice", says="of 12 objects"),
     "put-twice-merges-damaged": Case("put_twice", "invalid"),
+    "put-three": Case("put_twice", "unknown"),
     "put-three-merges": Case("put_twice", options={"fields": ["title", "body", "folder"]}),
     "put-three-merges-damaged": Case("put_twice", "invalid", options={"fields": ["title", "body", "folder"]}),
     "put-default": Case("put_in_part", says="of 12 objects"),

@@ -74,6 +74,11 @@ def test_only_a_put_that_may_reset_fields_asks_for_a_declaration(outcome):
     assert ("put-merges" in steps, "replaces=False" in steps["put-merges-both"]) == (False, True)
 
 
+def test_the_declaration_is_the_next_step_if_partial_puts_leave_no_edit_to_check(outcome):
+    findings = [one for one in outcome[0]["findings"] if (one["subject"], one["effect"]) == ("put-three", "unknown")]
+    assert ["replaces=False" in one["next_step"] for one in findings] == [True]
+
+
 def test_a_race_shows_its_requests_everywhere(outcome):
     verdict, truth, run = outcome
     checks = [check_named(verdict, f"race etag-racy {race}") for race in ("fields", "delete", "etag")]

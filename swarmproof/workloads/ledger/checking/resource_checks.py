@@ -219,11 +219,12 @@ def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Ch
     # The ledger's remedy is a method that a resource lacks.
     if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
         reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
-        why = f"no edit could be checked: {next(iter(reasons), 'edit a declared field, and read or keep the object')}"
+        why = Advised.of(next(iter(reasons), "edit a declared field, and read or keep the object"))
         step = "let one user edit each object, with values from text()"
         if facts.proof["dropped"] and not facts.skipped:
             step = "see what the application does with an update; if edits appear late, pass within="
-        return replace(check, reason=f"{name}: {why}", next_step=step)
+        reason = prefixed(f"{name}: no edit could be checked: ", why)
+        return replace(check, reason=reason, next_step=why.next_step or step)
     return check
 
 

@@ -87,10 +87,11 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
     sent = (token for values in ledger.writes.field_values.values() for token in tokens_of(values))
     facts.has_unique_creates = any(map(is_generated_text, sent))
-    if plan.get("edits_all") or any(step.kind == CHANGE and step.outcome == ACKNOWLEDGED for step in facts.all_steps):
+    changes = [step for step in facts.all_steps if step.kind == CHANGE and step.outcome == ACKNOWLEDGED]
+    if plan.get("edits_all") or changes:
         facts.reset_fields = list(dict.fromkeys(proof.get("reset", ())))
     if plan.get("edits_all"):
-        _expect_all_edits(facts)
+        _expect_all_edits(facts, changes)
     for note in found[notes.CLEANED]:
         facts.left_behind = list(map(str, note["paths"]))
     return facts
@@ -122,10 +123,9 @@ def _restore_frozen_fields(ledger: LedgerHistory, facts: ResourceFacts) -> None:
     }
 
 
-def _expect_all_edits(facts: ResourceFacts) -> None:
+def _expect_all_edits(facts: ResourceFacts, changes: Iterable[Step]) -> None:
     """A mixed load edits every field, so what the proof saw of one counts even if the load ended before its turn."""
     facts.unproved_edits |= Counter(facts.proof.get("ignored_by_update", ()))
-    changes = (step for step in facts.all_steps if step.kind == CHANGE and step.outcome == ACKNOWLEDGED)
     if edited := {name for step in changes for name, _ in fields_of(step.values)}:
         facts.unedited_fields = [name for name in facts.proof.get("fields", ()) if name not in edited]
 
