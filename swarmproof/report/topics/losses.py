@@ -87,4 +87,4 @@ def kept_text(verdict: StoredVerdict) -> str:
         return f"{none} of {count(losses.acknowledged)} {losses.what}{where}"
     *others, last = [some(number, noun) for noun, number in totals.items() if number] or ["0 writes"]
     listed = f"{', '.join(others)} and {last}" if others else last
-    return f"{none} of {listed}{where}" + (f" ({count(unchecked)} of them could not be checked)" if unchecked else "")
+    return f"{none} of {listed}{where}" + (f" ({count(unchecked)} in all could not be checked)" if unchecked else "")
