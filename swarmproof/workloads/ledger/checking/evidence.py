@@ -78,11 +78,16 @@ def _example(finding: Finding, writes: Writes, copies: Ints, asked: Asked) -> di
     }
     if finding.kind in WRITE_KINDS:
         return example | {"attempts": writes.attempts.get(finding.key, 1), "copies": int(copies[row])}
-    return example | {"ref": redact(finding.key), "attempts": 1, "sentence": sentence(finding, asked)}
+    return example | {"ref": redact(finding.key), "attempts": 1, "sentence": sentence(finding, writes, asked)}
 
 
-def sentence(finding: Finding, asked: Asked) -> str:
-    step, key = finding.step, redact(finding.key)
+def entry_name(ref: str, server_id: str | None) -> str:
+    """The server's log may have only the id."""
+    return ref if server_id is None else f"{ref} (id {server_id})"
+
+
+def sentence(finding: Finding, writes: Writes, asked: Asked) -> str:
+    step, key = finding.step, redact(entry_name(finding.key, None if finding.row is None else writes.ids[finding.row]))
     subject = key if finding.field == WHOLE else f"{redact(finding.field)} of {key}"
     if step.kind == DELETE:
         did = f"the deletion of {key}"

@@ -182,7 +182,7 @@ def _why_valid(audit: Audit, facts: Mapping[str, Any]) -> str:
 
 def _write_sentence(audit: Audit, step: Step, example: Mapping[str, Any]) -> str:
     fate = {LOST: "missing", DUPLICATED: f"present {example['copies']} times"}.get(example["kind"], "present")
-    write = example["ref"] + ("" if example["id"] is None else f" (id {example['id']})")
+    write = evidence.entry_name(example["ref"], example["id"])
     leader = audit.ledger.follows
     state = f"is in {leader}" if leader and example["kind"] == "lost" else f"was {example['outcome']}"
     request = f": {example['request']}" if example["request"] else ""
@@ -275,11 +275,12 @@ def _edit_observations(audit: Audit, stale: Sequence[kinds.Finding]) -> Iterator
         reads = plural(audit.step_counts["reads_of_users"], "read")
         were = "was stale, by at least" if len(stale) == 1 else "were stale, one by at least"
         age = lasting(oldest.read.call_ns - oldest.step.return_ns)
-        text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {evidence.sentence(oldest, asked)}"
+        example = evidence.sentence(oldest, audit.writes, asked)
+        text = f"{name}: {grouped(len(stale))} of {reads} {were} {age}: {example}"
         kind = records.STALE_RESPONSES
         if not any(map(audit.edits.has_caught_up, stale)):
             kind = records.UNSEEN_EDITS
-            text = f"{name}: {_never_shown(stale, 'edit')}: {evidence.sentence(oldest, asked)}"
+            text = f"{name}: {_never_shown(stale, 'edit')}: {example}"
         yield Observation(kind if ledger.reads_may_be_stale else records.STALE_ENTRY_READS, name, text)
     if not audit.leader:
         yield from indeterminate.edit_observations(name, audit.entries, asked)
