@@ -130,6 +130,12 @@ def prove_resource(
         control, subject = objects.create(), objects.create()
         result.operations += [CREATE, READ]
         _UpdateProver(objects, result, subject, as_fields(fields)).prove(control, vet_values=vet_values)
+        if result.unchanged and not result.fields:  # only this object may be losing its edits
+            other = ResourceProof(operations=[CREATE, READ])
+            _UpdateProver(objects, other, control, as_fields(fields)).prove(subject, vet_values=vet_values)
+            if lost := [name for name in other.fields if name in result.unchanged]:
+                other.unreliable += lost
+                result, subject, control = other, control, subject
         _DeleteProver(objects, result).prove(subject, control)
         if objects.unanswered and is_repeatable:  # what a fault has interrupted says nothing about the application
             raise Unproved("", objects.unanswered)

@@ -31,6 +31,8 @@ ERRORS = Counter()
 UNDELETED = defaultdict(list)
 VANISHED = defaultdict(list)
 UPDATING = set()
+#: The objects that ignore edits: the first edited one of the proof, and that of the script.
+DEAF = {}
 #: Two updates with the same X-Pair header wait for each other.
 PAIRS = {}
 
@@ -163,6 +165,10 @@ class Request:
             return 405, {}
         if self.has("etag") and self.headers.get("If-Match") not in (None, f'"{row["version"]}"'):
             return 412, {}
+        if self.has("deaf") and DEAF.setdefault((self.name, row["title"] == "own"), key) == key:
+            if row["title"] != "own":
+                DAMAGE[self.name]["lost_edits"] += 1
+            return 200, row
         if self.has("racy"):
             LOCK.release()
             if pair := self.headers.get("X-Pair"):
@@ -173,6 +179,10 @@ class Request:
                 DAMAGE[self.name]["raced"] += 1
         resets = (self.method == "PUT" and not (self.has("merges") and "all" not in self.body)) or self.has("resets")
         blank = {"title": "", "body": ""} if resets else {}
+        if self.has("mixes") and self.method == "PUT":
+            blank["body"] = OLD.setdefault((self.name, "body" in self.body), row)["body"]
+        elif self.has("derives"):
+            blank["body"] = self.body.get("title")
         OLD[self.place, key] = row
         row = self.rows[key] = row | blank | self.stored() | {"version": row["version"] + 1}
         if self.has("moves") and "title" in self.body:

@@ -63,6 +63,12 @@ def truth(host):
     return json.loads(post(f"{host}/_truth"))
 
 
+def test_an_object_that_ignores_all_edits_is_replaced_and_remembered(host):
+    proof, _ = prove(host, "deaf")
+    assert (proof.operations, truth(host)["rows"]["deaf"]) == (ALL, 0)
+    assert proof.fields == proof.unreliable == ["title", "body"]
+
+
 def test_passing_failures_drop_nothing(host):
     proof, _ = prove(host, "hiccups")
     assert (proof.operations, proof.dropped, truth(host)["rows"]["hiccups"]) == (ALL, {}, 0)
