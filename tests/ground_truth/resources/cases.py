@@ -29,7 +29,7 @@ _ONE_FIELD = {"fields": ["body"], "example": lambda: {"title": "own"}}
 CORE = ("etag-login", "etag-racy", "damaged-login", "damaged-soft", "emptied", "duplicates", "hangs", "nested-twin")
 CORE += ("reuse-put", "trims", "cached", "upsert", "racy-shared", "others", "actions", "noid")
 CORE += ("deleted-scope", "turns-a", "turns-b", "idempotent", "idempotent-read", "undeletable", "leaky")
-CORE += ("put-merges", "put-merges-damaged", "put-merges-both", "put-damaged", "put-three")
+CORE += ("put-merges", "put-merges-damaged", "put-merges-both", "put-damaged", "put-three", "put-mixes", "deaf")
 
 CASES = {
     "etag-login": Case(races=_HOLDS),
@@ -73,6 +73,9 @@ CASES = {
     "put-three": Case("put_twice", "unknown"),
     "put-three-merges": Case("put_twice", options={"fields": ["title", "body", "folder"]}),
     "put-three-merges-damaged": Case("put_twice", "invalid", options={"fields": ["title", "body", "folder"]}),
+    "put-mixes": Case("put_in_part", "unknown", "11 objects may be lost or wrong"),
+    "put-derives": Case("put_in_part", says="of 12 objects"),
+    "deaf": Case("rename", "invalid", options={"example": lambda: {"title": "own"}}),
     "put-default": Case("put_in_part", says="of 12 objects"),
     "put-read": Case("put_in_part", says="of 12 objects"),
     "put-damaged": Case("put_in_part", "invalid"),

@@ -181,3 +181,9 @@ def test_an_export_gives_the_same_verdicts_and_a_waiver_concerns_one_race(outcom
     waived = judge_file(tmp_path / "h.jsonl")
     races = [waived.check(f"race etag-racy {race}").verdict for race in ("fields", "delete", "etag")]
     assert races == ["valid", "invalid", "invalid"]
+
+
+def test_the_example_of_a_lost_edit_has_the_path_of_its_object(outcome):
+    (example,) = evidence_of(outcome, "ledger deaf")["examples"]
+    assert example["id"].startswith("/deaf/")
+    assert example["id"] in example["sentence"]

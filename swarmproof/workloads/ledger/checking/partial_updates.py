@@ -13,7 +13,7 @@ from swarmproof.judge.foreign.events import Event
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.checking.resource_paths import PathHistory
+from swarmproof.workloads.ledger.checking.resource_paths import PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import digests, is_generated_text
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED
 
@@ -65,6 +65,19 @@ def written_after(update: Event, edits_ns: Mapping[str, int]) -> set[str]:
     if update.status != OK or update.return_ns is None:
         return set()
     return {name for name, sent_ns in edits_ns.items() if sent_ns >= update.return_ns}
+
+
+def unexplained_resets(path: PathHistory) -> list[str]:
+    """Return the fields that were left out and end with a value of `text()` that this object was not sent.
+
+    That suggests a mix-up of objects. It is no proof, because a default may be inherited, as from a parent.
+    """
+    if not (unchecked := path.final_only - path.fields) or not path.checks_deletions or path.edits(DELETE):
+        return []
+    writes = (step for step in (*path.creates, *path.steps) if step.kind != SAW)
+    sent = {digest for step in writes for digest in digests(step.values).values()}
+    shown = fields_of(only_fields(path.final, unchecked))
+    return [name for name, token in shown if is_generated_text(token) and digest_of(token) not in sent]
 
 
 def _unchanged_by_edit(path: PathHistory, *, uses_final_read: bool) -> dict[int, set[tuple[str, str]]]:

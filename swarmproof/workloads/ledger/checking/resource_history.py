@@ -14,7 +14,12 @@ from swarmproof.records.histories.entry_values import digest_of, fields_of, from
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.workloads.ledger.checking import old_resource_notes
-from swarmproof.workloads.ledger.checking.partial_updates import last_edits_ns, possible_resets, written_after
+from swarmproof.workloads.ledger.checking.partial_updates import (
+    last_edits_ns,
+    possible_resets,
+    unexplained_resets,
+    written_after,
+)
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
@@ -274,6 +279,9 @@ class _Narrowing:
             self._release(path, "a field that moves the object was sent")
         elif path.has_overlap():
             self._leave_out(path, notes.SHARED)
+        if names := unexplained_resets(path):
+            why = f"after an update that omitted {names[0]}, it has a text that was never sent for it"
+            facts.suspects[path.key] = Advised(why, "fix the update; if that text is a default, send every field")
 
     def _check_deletions(self, path: PathHistory) -> None:
         """An object at a deleted path was left behind, or is another one that got the id."""
