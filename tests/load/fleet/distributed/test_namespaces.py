@@ -166,7 +166,7 @@ def test_a_worker_host_that_is_cut_off_and_healed_loses_nothing(folder: Path) ->
     start_ns, end_ns = load["start_ns"], load["end_ns"]
     assert len({operation.process for operation in operations}) == 2
     calls_ns = [operation.call_ns for operation in operations]
-    assert start_ns <= min(calls_ns)
+    assert start_ns - 1e9 <= min(calls_ns)  # the load starts when a remote worker's message reaches the master
     assert max(calls_ns) <= end_ns + 2e9  # the workers are told to quit when the run has ended
     store = LatencyStore.load(run)
     assert store.summary("envelope echo").count > back["operations"]["envelope echo"]["count"]
