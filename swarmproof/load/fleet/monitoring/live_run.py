@@ -286,8 +286,8 @@ class Live:
         return found if found is not None and found.file(CONTROL_SOCKET).exists() else None
 
     def status(self, *, fresh: bool = False) -> Status:
-        """Return the supervisor's status. It is cached for `STATUS_FRESH_S`, unless `fresh` is set."""
-        if fresh or time.monotonic() - self._status_at > STATUS_FRESH_S:
+        """Return the supervisor's status. Within a test, it is cached for `STATUS_FRESH_S`, unless `fresh` is set."""
+        if fresh or self._status_at < max(time.monotonic() - STATUS_FRESH_S, self.start_ns / 1e9):
             self._status_at = time.monotonic()  # set first, so that concurrent callers use the cached status
             if (run := self.supervisor_run) is None:
                 self._status = Status(None, NO_SUPERVISOR)

@@ -1,6 +1,7 @@
 """What the pages are made of, from runs that are made up: what is said at every stage, however little there is."""
 
 import time
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -11,7 +12,7 @@ from locust.stats import StatsError
 from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.load.fleet.monitoring.live_charts import MAX_POINTS
 from swarmproof.load.fleet.monitoring.live_run import NO_SUPERVISOR, Live, Status
-from swarmproof.load.fleet.monitoring.live_verdict import standing
+from swarmproof.load.fleet.monitoring.live_verdict import JUDGING, standing
 from swarmproof.load.fleet.web.routes import BadRequest, carry_out
 from swarmproof.load.fleet.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
@@ -21,6 +22,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run.progress import ProgressWriter
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.targets.runtime.control import ControlServer
 
 SECOND = 1_000_000_000
 
@@ -287,3 +289,16 @@ def test_a_limit_on_the_rate_is_not_missed_for_seconds_that_workers_have_yet_to_
         for extension in (fleet, alone)
     ]
     assert says == ["so far", "missed"]
+
+
+def test_a_short_test_does_not_inherit_the_cached_status_of_the_previous_one(run, monkeypatch):
+    monkeypatch.setattr("swarmproof.load.fleet.monitoring.live_run.STATUS_FRESH_S", 60)
+    extension, status = extension_of(run, "stopped"), {"stage": "judged"}
+    extension.environment.parsed_options.run_planned = True
+    live = Live(extension)
+    with closing(ControlServer(run, lambda _: status)):
+        assert live.status().reply["stage"] == "judged"
+        status["stage"] = "loading"
+        assert live.status().reply["stage"] == "judged"
+        extension.start_ns = extension.end_ns = time.monotonic_ns()
+        assert standing(live).verdict == JUDGING
