@@ -7,6 +7,7 @@ payments.py shop PORT PAYMENTS_URL with-key|without-key
 import json
 import ssl
 import sys
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -14,6 +15,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 ATTEMPTS = 3
+LOCK = threading.Lock()
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -59,8 +61,10 @@ class Service(Handler):
 
     def do_PUT(self) -> None:
         """Append to a value, and return it."""
-        self.values[self.path] = self.values.get(self.path, b"") + self.body()
-        self.reply(200, self.values[self.path])
+        body = self.body()
+        with LOCK:
+            value = self.values[self.path] = self.values.get(self.path, b"") + body
+        self.reply(200, value)
 
     do_PATCH = do_PUT
 
