@@ -100,10 +100,15 @@ def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, ca
 def test_left_behind_is_what_the_application_still_has(app, tmp_path, command) -> None:
     app.description, tried = description(FOLDERS), []
     new_api(app, tmp_path)
-    first = app.counts["/folders/"] + 20  # the proof's objects come earlier
+    first = sys.maxsize
 
     def intercept(method, path, _):
-        if method != "DELETE" or not 0 <= (number := int(path.split("/")[-2]) - first) < 20:
+        nonlocal first
+        if method != "DELETE":
+            return None
+        if (number := int(path.split("/")[-2])) > app.counts["/folders/"]:  # the proof ends by deleting an unused id
+            first = min(first, app.counts["/folders/"] + 1)
+        if not first <= number < first + 20:
             return None
         tried.append(path)
         # Always refused; always without effect; refused once; without effect once.
