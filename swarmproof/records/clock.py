@@ -15,6 +15,9 @@ Reading = list[int]
 
 #: A message that seems to have taken longer shows a clock that is ahead.
 _PLAUSIBLE_TRANSIT_NS = 1_000_000_000
+#: A smaller change in the difference between the two clocks is not followed.
+_MIN_STEP_NS = 1_000_000
+_SAMPLES = 3
 
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 # A container may have a monotonic clock of its own (time_namespaces(7)).
@@ -22,12 +25,26 @@ _TIME_NAMESPACE = Path("/proc/self/ns/time")
 
 #: The master's wall clock minus our monotonic one; None while this machine's own wall clock is used.
 _adopted_ns: int | None = None
+#: This machine's wall clock minus its monotonic one.
+_difference_ns = 0
 
 
 def read_clock() -> Reading:
     """Both clocks, now."""
+    difference_ns = _local_difference_ns() if _adopted_ns is None else _adopted_ns
     now_ns = time.monotonic_ns()
-    return [now_ns, time.time_ns() if _adopted_ns is None else now_ns + _adopted_ns]
+    return [now_ns, now_ns + difference_ns]
+
+
+def _local_difference_ns() -> int:
+    """Return the same value until the wall clock is set, since any variation would shift recorded times."""
+    global _difference_ns
+    # The process can be descheduled between two calls, so the quickest sample is used.
+    samples = [(time.monotonic_ns(), time.time_ns(), time.monotonic_ns()) for _ in range(_SAMPLES)]
+    _, measured_ns = min((after - before, wall - (before + after) // 2) for before, wall, after in samples)
+    if abs(measured_ns - _difference_ns) > _MIN_STEP_NS:
+        _difference_ns = measured_ns
+    return _difference_ns
 
 
 def adopt_wall_clock(at_ns: int, wall_ns: int) -> None:
