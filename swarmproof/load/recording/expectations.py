@@ -44,6 +44,7 @@ def wrong_result(expect: Any, result: Any) -> Wrong | None:
         return None
     if isinstance(expect, type):
         return Wrong(PAYLOAD, f"the result is {type(result).__name__}, not {expect.__name__}")
+    expect = _without_functions(expect)
     return Wrong(
         PAYLOAD, f"the result is {_shown('', result)} instead of {_shown('', expect)}", "", _redacted("", expect)
     )
@@ -57,15 +58,15 @@ def wrong_fields(fields: Mapping[str, Any], body: Any) -> Wrong | None:
             continue
         path = str(key)
         if found is _MISSING:
-            return Wrong(PAYLOAD, f"{path} is missing", expected=_redacted(path, value))
+            return Wrong(PAYLOAD, f"{path} is missing", expected=_redacted(path, _without_functions(value)))
         if _is_function(value):
             if wrong := ask(value, found, _NO_FINDINGS, needs_answer=True):
-                # The function's message may quote a secret without its name.
-                message = "" if HIDDEN in _redacted(path, found) else f", and the check says {_shown('', wrong.text)}"
+                message = f", and the check says {_shown('', wrong.text)}" if _may_be_quoted(path, found) else ""
                 return Wrong(PAYLOAD, f"{path} has an unexpected value", f"it is {_shown(path, found)}{message}")
         elif not _matches(value, found):
-            detail = f"it is {_shown(path, found)} instead of {_shown(path, value)}"
-            return Wrong(PAYLOAD, f"{path} has an unexpected value", detail, _redacted(path, value))
+            expected = _without_functions(value)
+            detail = f"it is {_shown(path, found)} instead of {_shown(path, expected)}"
+            return Wrong(PAYLOAD, f"{path} has an unexpected value", detail, _redacted(path, expected))
     return None
 
 
@@ -128,6 +129,21 @@ def _redacted(path: str, value: Any) -> str:
     if any(is_secret(name, text) for name in {path, *path.split(".")} for text in texts):
         return HIDDEN
     return redact(repr(value)[:_REDACTED_CHARS])
+
+
+def _may_be_quoted(path: str, value: Any) -> bool:
+    """A check's message can quote any part of the value without its name, so all of it must have been searched."""
+    is_cut = (isinstance(value, list) and len(value) > _SHOWN_CHARS) or len(repr(value)) > _REDACTED_CHARS
+    return not is_cut and HIDDEN not in _redacted(path, value)
+
+
+def _without_functions(expect: Any) -> Any:
+    """Prepare an expectation for display. A function would print its address, which differs between calls."""
+    if type(expect) is dict:
+        return {key: _without_functions(value) for key, value in expect.items()}
+    if type(expect) in (list, tuple):
+        return type(expect)(map(_without_functions, expect))
+    return "<function>" if _is_function(expect) else expect
 
 
 def _shown(path: str, value: Any) -> str:

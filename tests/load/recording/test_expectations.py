@@ -48,3 +48,25 @@ def test_the_message_of_a_function_for_a_member_is_shown_unless_it_may_quote_a_s
         wrong = wrong_result(expect, body)
         assert ("bad hunter2hunter2" in wrong.detail) == ("hunter2" in str(wrong)) == (name == "state")
         assert "lambda" not in str(wrong)
+
+
+@pytest.mark.parametrize("padding", [0, 100, 5000])
+def test_a_secret_late_in_a_long_member_is_not_quoted(padding):
+    secret = "hunter2hunter2"
+    body = {"user": {"about": "a" * padding, "password": secret}, "passwords": [""] * padding + [secret]}
+    for expect in (
+        {"user": lambda user: f"bad {user['password']}"},
+        {"user": {"about": str, "password": lambda value: f"bad {value}"}},
+        {"passwords": lambda values: f"bad {values[-1]}"},
+    ):
+        wrong = wrong_result(expect, body)
+        assert wrong
+        assert secret not in str(wrong)
+
+
+@pytest.mark.parametrize("found", [[{"id": 0}, 1], [{"id": 1}, 2], []])
+def test_a_nested_function_gives_the_same_failure_in_every_call(found):
+    first, second = ([{"id": lambda number: number > 0}, 1] for _ in range(2))
+    assert wrong_result(first, found) == wrong_result(second, found) is not None
+    for body in ({"rows": found}, {}):
+        assert wrong_result({"rows": first}, body) == wrong_result({"rows": second}, body) is not None
