@@ -273,7 +273,7 @@ def test_missed_thresholds_alone_exit_with_4(tmp_path: Path, history: list[Opera
 
 
 @pytest.mark.further
-@pytest.mark.parametrize("left", ["p99{kv apend}", "p42", "p99{{"])
+@pytest.mark.parametrize("left", ["p99{kv apend}", "p420", "p99{{"])
 def test_a_threshold_on_nothing_counts_as_missed(tmp_path: Path, history: list[Operation], left: str) -> None:
     run = write_run(tmp_path, history, facts={"plan": {"thresholds": {left: "< 1s"}}})
     assert judge(run).check("thresholds").verdict == MISSED

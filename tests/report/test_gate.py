@@ -158,7 +158,7 @@ def test_the_exit_code_is_that_of_the_worst(same: list[Contents]) -> None:
         ("p99", "cannot read 'p99'"),
         ("p99 > 10%", "signed"),
         ("p99 > +10ms", "cannot read"),
-        ("p98 > +10%", "'p98'"),
+        ("p980 > +10%", "'p980'"),
         ("p99 > -10%", "would fail runs that did not change"),
         ("rate < +5%", "would fail runs that did not change"),
         ("recovery{GET /} > +5%", "no operation"),

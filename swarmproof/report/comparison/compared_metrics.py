@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.judge.checks.performance.limits import PERCENTILES
+from swarmproof.judge.checks.performance.limits import percent_of
 from swarmproof.judge.checks.performance.measuring import metric_figure
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo
@@ -65,9 +65,7 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
         figures = []
         for name in _OF_TIMES if info.is_time else _OF_NUMBERS:
             # As for an upper limit: a group whose slow blocks now fail has not become faster.
-            first, second = (
-                values.figure(PERCENTILES.get(name, name), is_upper_limit=True) for values in (ours, theirs)
-            )
+            first, second = (values.figure(percent_of(name) or name, is_upper_limit=True) for values in (ours, theirs))
             ratio = round(second / first, 4) if first is not None and second is not None and first > 0 else None
             says = ranked(*(metric_stretches(store, info.name, name, is_upper_limit=True) for store in (a, b)))
             figures.append(Figure(name, first, second, ratio, says))
@@ -82,7 +80,7 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
 def metric_stretches(store: LatencyStore, name: str, figure: str, *, is_upper_limit: bool = False) -> list[float]:
     """Return the figure in as many equal stretches of the load as hold enough values; [] if too few do."""
     first, last = store.span().whole_seconds()
-    least = 0 if figure == "rate" else least_samples(PERCENTILES.get(figure))
+    least = 0 if figure == "rate" else least_samples(percent_of(figure))
     for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
         found = []
         for start, end in itertools.pairwise(first + (last - first) * place // number for place in range(number + 1)):

@@ -29,7 +29,7 @@ from swarmproof.judge.checks.performance.limit_names import (
     why_merged,
     why_unusable,
 )
-from swarmproof.judge.checks.performance.limits import PERCENTILES, RECOVERY, SUBJECT, Stretch
+from swarmproof.judge.checks.performance.limits import ANY_PERCENTILE, RECOVERY, SUBJECT, Stretch, percent_of
 from swarmproof.judge.checks.performance.measuring import metric_figure
 from swarmproof.judge.observations.rules import FAILED_REQUESTS, NOTED
 from swarmproof.judge.outages.recovery import SECONDS
@@ -50,7 +50,7 @@ from swarmproof.report.topics.metrics import shown
 
 _FORM: Final = re.compile(rf"{SUBJECT}\s*(?P<sign>[<>])\s*(?P<number>[+-]\s*[0-9]+(?:\.[0-9]+)?)\s*%\s*")
 _SHARES: Final = ("fail_ratio", "unknown_ratio")
-METRICS: Final = (*PERCENTILES, "mean", "rate", *_SHARES, RECOVERY)
+METRICS: Final = ("mean", "rate", *_SHARES, RECOVERY)
 EXAMPLE: Final = "'p99{GET /} > +10%'"
 
 #: The standard deviation of a normal distribution, in median absolute deviations.
@@ -115,8 +115,8 @@ def read_change(text: str) -> Change:
     if match is None:
         raise GateError(f"cannot read {text!r}: expected a metric, > or <, and a signed change, such as {EXAMPLE}")
     metric, by = match["metric"], float(match["number"].replace(" ", "")) / 100
-    if metric not in METRICS:
-        raise GateError(f"unknown metric {metric!r} in {text!r}; choose from {', '.join(METRICS)}")
+    if metric not in METRICS and not percent_of(metric):
+        raise GateError(f"unknown metric {metric!r} in {text!r}; choose from {ANY_PERCENTILE}, {', '.join(METRICS)}")
     above = match["sign"] == ">"
     if above != (by >= 0) and by:
         raise GateError(f"{text!r} would fail runs that did not change; write > with + and < with -")
@@ -250,7 +250,7 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
     if not are_alike(*infos):
         return Outcome(change.text, UNKNOWN, f"{change.text}: the runs have different units or kinds for it")
     least = math.ceil(round(_least_samples(change.metric), 6))
-    if change.metric in PERCENTILES and sizes[1] < least:
+    if percent_of(change.metric) and sizes[1] < least:
         whole[1] = None
     needed = f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s with {some(least, 'value')} each"
     found = _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
@@ -273,7 +273,7 @@ def _why_values_are_missing(
     counts = [missing_values(store, name, limit_s).total() for store in stores]
     totals = [max(1, size + count) for size, count in zip(sizes, counts, strict=True)]
     before, after = (count / total for count, total in zip(counts, totals, strict=True))
-    allowed = min(_FEW_FAILURES, 1 - PERCENTILES.get(change.metric, 0.0) / 100)
+    allowed = min(_FEW_FAILURES, 1 - (percent_of(change.metric) or 0.0) / 100)
     if after <= before + SURE_Z * _share_noise(before, totals) + allowed:
         return ""
     return f"{after:.1%} of the run's values could not be measured (baseline {before:.1%}), {WHY_MISSING}"
@@ -402,7 +402,7 @@ def _outcomes(
 
 
 def _least_samples(metric: str) -> float:
-    return variation.least_samples(PERCENTILES.get(metric))
+    return variation.least_samples(percent_of(metric))
 
 
 def _figure(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s: float) -> float | None:
@@ -416,7 +416,7 @@ def _figure(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s
     if metric in _SHARES:
         return (failed if metric == "fail_ratio" else unknown) / ended
     return (
-        histogram.sum_us / histogram.total if metric == "mean" else histogram.percentile_us(PERCENTILES[metric])
+        histogram.percentile_us(percent) if (percent := percent_of(metric)) else histogram.sum_us / histogram.total
     ) / 1e6
 
 

@@ -47,7 +47,7 @@ def test_a_limit_is_read_with_everything_in_it() -> None:
 @pytest.mark.parametrize(
     ("left", "right", "words"),
     [
-        ("p42", "< 1s", "there is no metric p42; there are p50"),
+        ("p420", "< 1s", "there is no metric p420"),
         ("p99{", "< 1s", "cannot read"),
         ("p99 sometimes", "< 1s", "cannot read"),
         ("p99", "50ms", "write an operator and a number"),
@@ -73,8 +73,8 @@ def test_several_limits_are_between_semicolons_or_in_lines() -> None:
         "max{odd; name}": "< 1s",
     }
     assert split_limits(" ; ") == {}
-    with pytest.raises(ThresholdError, match="there is no metric p98"):
-        split_limits("p99<5ms; p98<5ms")
+    with pytest.raises(ThresholdError, match="there is no metric p980"):
+        split_limits("p99<5ms; p980<5ms")
 
 
 def test_the_whole_run_is_one_stretch() -> None:
@@ -154,6 +154,23 @@ def test_a_load_whose_requests_stop_ending_has_windows_without_any() -> None:
     store.end_ns = 115 * S
     assert judged(store, "rate over 2s", "> 900") == 0
     assert judged(store, "rate", "> 900") == pytest.approx(10_000 / 14.9)
+
+
+@pytest.mark.parametrize(
+    ("figure", "rank"), [("p0", 1), ("p0.5", 10), ("p75", 1500), ("p999", 1998), ("p99.95", 1999), ("p100", 2000)]
+)
+def test_a_limit_may_name_any_percentile(figure: str, rank: int) -> None:
+    recorder, store = LatencyRecorder(), LatencyStore()
+    for took_us in range(1, 2001):
+        recorder.record("GET /", 100 * S, 100 * S, 100 * S + took_us * 1000)
+    store.add(recorder.take())
+    assert judged(store, figure, "< 1s") == pytest.approx(rank / 1e6)
+
+
+@pytest.mark.parametrize("left", ["p", "p05", "p995", "p100.1", "p9.9.9", "p99.", "p75{a}, p80{b}"])
+def test_an_unclear_percentile_is_refused(left: str) -> None:
+    with pytest.raises(ThresholdError):
+        read_limit(left, "< 1s")
 
 
 @pytest.mark.parametrize("begin_ms", BEGINS_MS)

@@ -78,7 +78,7 @@ def test_a_threshold_may_end_the_run() -> None:
 @pytest.mark.parametrize(
     ("limit", "words"),
     [
-        ('"p42" = "< 50ms"', "there is no metric p42"),
+        ('"p420" = "< 50ms"', "there is no metric p420"),
         ('"p99" = "50ms"', "write an operator and a number"),
         ('"p99" = { limit = "< 1s", abrt = true }', "a threshold is a string such as"),
     ],
@@ -307,7 +307,7 @@ def test_options_replace_the_values_of_the_plan() -> None:
         (Overrides(run_time="x"), "-t: 'x' is not a duration"),
         (Overrides(rate="x"), "--rate: 'x' is not a rate"),
         (Overrides(rate="5", arrivals="even"), "must be constant or poisson"),
-        (Overrides(thresholds=["p42<5ms"]), "--threshold 'p42<5ms': there is no metric p42"),
+        (Overrides(thresholds=["p420<5ms"]), "--threshold 'p420<5ms': there is no metric p420"),
         (Overrides(faults=["kill leader"]), "--fault: kill leader has no time"),
         (Overrides(faults=["kill n7 @1s"]), "--fault: kill n7"),
         (Overrides(thresholds=["p99"]), "--threshold 'p99' is not a limit"),

@@ -9,7 +9,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_hangs_may_fail
-from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, PERCENTILES, RATIOS, Limit, misfit
+from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
@@ -88,7 +88,7 @@ def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
     A waiting user sends nothing more, so a hang adds one sample per user. It is weighed by its length instead.
     """
     users = LoadInfo.from_json(case.load).users or 1
-    return (1 - PERCENTILES.get(limit.metric, 99.0) / 100) * users * period_s
+    return (1 - (limit.percent or 99.0) / 100) * users * period_s
 
 
 def why_values_are_missing(samples: Samples) -> str:
@@ -100,7 +100,7 @@ def why_values_are_missing(samples: Samples) -> str:
         last = samples.within(*((max(start, from_s), end) for start, end in samples.stretches))
         return why_hangs_may_fail(info, last.values, limit.holds)
     if info and limit.bounds_waits and (missing := missing_values(samples.store, info.name, limit.value)):
-        allowed = 1 - PERCENTILES.get(limit.metric, 100.0) / 100
+        allowed = 1 - (limit.percent or 100.0) / 100
         for window in samples.windows():
             count, values = window.total_of(missing), window.values.complete
             if count and values.above(limit.value).count + count > allowed * (values.count + count):

@@ -34,32 +34,23 @@ PHASES: Final = (BEFORE, DURING, AFTER)
 #: Histograms are kept by the second; a window of an hour is the run.
 MAX_WINDOW_S: Final = 3600
 
-PERCENTILES: Final = {
-    "p50": 50.0,
-    "p90": 90.0,
-    "p95": 95.0,
-    "p99": 99.0,
-    "p99.9": 99.9,
-    "p999": 99.9,
-    "p99.99": 99.99,
-    "p9999": 99.99,
-    # For figures of which a small value is bad.
-    "p1": 1.0,
-    "p5": 5.0,
-    "p10": 10.0,
-}
+_PERCENTILE: Final = re.compile(r"p[1-9]?[0-9](?:\.[0-9]{1,10})?")
+_WITHOUT_POINT: Final = {"p999": 99.9, "p9999": 99.99}
+_EXTREMES: Final = {"p0": "min", "p100": "max"}
+ANY_PERCENTILE: Final = "percentiles such as p75 or p99.95"
 RECOVERY: Final = "recovery"
 MEMORY: Final = "memory"
 RATIOS: Final = ("fail_ratio", "unknown_ratio")
 #: These grow with the length of the load.
 TOTALS: Final = ("count", "sum")
-METRICS: Final = (*PERCENTILES, "mean", "max", "min", "rate", *TOTALS, *RATIOS, RECOVERY, MEMORY)
+#: The figures other than percentiles.
+METRICS: Final = ("mean", "max", "min", "rate", *TOTALS, *RATIOS, RECOVERY, MEMORY)
 NOT_TIMES: Final = ("rate", "count", *RATIOS)
 
 #: A metric and a request name. The name may contain anything and ends at the last brace, unless a second limit follows.
 SUBJECT: Final = (
     r"\s*(?P<metric>[a-z_]+[0-9.]*)\s*"
-    rf"(?:\{{(?P<operation>(?s:(?!\}}[^{{}}]*[\s,;](?:{'|'.join(METRICS)})\s*\{{).)*)\}})?"
+    rf"(?:\{{(?P<operation>(?s:(?!\}}[^{{}}]*[\s,;](?:p[0-9.]+|{'|'.join(METRICS)})\s*\{{).)*)\}})?"
 )
 _LEFT = re.compile(rf"{SUBJECT}(?:\s+(?P<phase>before|during|after)\s+faults)?(?:\s+over\s+(?P<window>[^{{}}]+))?\s*")
 _RIGHT = re.compile(r"\s*(?P<sign>[<>]=?)\s*(?P<amount>[-+0-9.].*?)(?P<abort>\s+abort)?\s*")
@@ -76,6 +67,11 @@ _SIZE = re.compile(rf"(?P<number>[0-9]{{1,15}}(?:\.[0-9]+)?)\s*(?P<unit>{'|'.joi
 
 class ThresholdError(ValueError):
     """A limit that cannot be read; one sentence."""
+
+
+def percent_of(metric: str) -> float | None:
+    """Return 99.95 for "p99.95"; None unless the figure is a percentile above 0 and below 100."""
+    return (float(metric[1:]) or None) if _PERCENTILE.fullmatch(metric) else _WITHOUT_POINT.get(metric)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,8 +98,12 @@ class Limit:
         return self.sign in ("<", "<=")
 
     @property
+    def percent(self) -> float | None:
+        return percent_of(self.metric)
+
+    @property
     def is_of_distribution(self) -> bool:
-        return self.metric in (*PERCENTILES, "mean", "max", "min")
+        return self.percent is not None or self.metric in ("mean", "max", "min")
 
     @property
     def bounds_waits(self) -> bool:
@@ -214,8 +214,9 @@ def parse(left: str, right: str) -> Limit:
         )
     left, metric, phase, aborts = left.strip(), subject["metric"], subject["phase"], bool(bound["abort"])
     operation = subject["operation"] and subject["operation"].strip()
-    if metric not in METRICS:
-        raise ThresholdError(f"there is no metric {metric}; there are {', '.join(METRICS)}")
+    metric = _EXTREMES.get(metric, metric)
+    if metric not in METRICS and not percent_of(metric):
+        raise ThresholdError(f"there is no metric {metric}; there are {ANY_PERCENTILE}, {', '.join(METRICS)}")
     if metric == MEMORY and not operation:
         raise ThresholdError("memory needs the name of a service, such as 'memory{app} < 50MB'")
     if metric == RECOVERY and operation:

@@ -6,7 +6,7 @@ from functools import cached_property
 
 from swarmproof.core.advice import Advised
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_ambiguous, why_unusable
-from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, PERCENTILES, RATIOS, TOTALS, Limit, Stretch
+from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
 from swarmproof.records.durations import UNITS_S
 from swarmproof.records.measurements import during
 from swarmproof.records.measurements.histogram import Histogram, merge
@@ -103,7 +103,7 @@ class Samples:
         if found is None and limit.is_upper and limit.is_of_distribution:
             # Without a complete block, the others can still miss a limit, but they cannot meet it.
             slow = values.incomplete.above(limit.value)
-            return slow.figure(PERCENTILES.get(limit.metric, limit.metric)) if slow.count else None
+            return slow.figure(limit.percent or limit.metric) if slow.count else None
         return found
 
     def _of_requests(self) -> float | None:
@@ -120,8 +120,8 @@ class Samples:
     def _of_times(self, times: Histogram) -> float:
         if self.limit.metric == "mean":
             return times.sum_us / times.total / 1e6
-        if self.limit.metric in PERCENTILES:
-            return times.percentile_us(PERCENTILES[self.limit.metric]) / 1e6
+        if percent := self.limit.percent:
+            return times.percentile_us(percent) / 1e6
         return (times.max_us if self.limit.metric == "max" else times.min_us) / 1e6
 
 
@@ -140,7 +140,7 @@ def metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limi
         return count if figure == "count" else values.complete.sum
     if figure in RATIOS:
         return values.failed / (count + values.failed) if count or values.failed else None
-    return values.figure(PERCENTILES.get(figure, figure), is_upper_limit=is_upper_limit)
+    return values.figure(percent_of(figure) or figure, is_upper_limit=is_upper_limit)
 
 
 def _sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:

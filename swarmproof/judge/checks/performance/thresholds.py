@@ -177,7 +177,7 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
         yield f"leaving out {plural(untimed, 'event')} without a response time"
     if limit.metric == "fail_ratio" and (refused := samples.total_of(samples.refusals)):
         yield f"including {plural(refused, 'failed connection attempt')} after which none succeeded"
-    excluded = 0 if limit.metric == "max" else 1 - limits.PERCENTILES.get(limit.metric, 99.0) / 100
+    excluded = 0 if limit.metric == "max" else 1 - (limit.percent or 99.0) / 100
     is_kept = limit.bounds_waits and measured is not None and limit.holds(measured)
     if is_kept and (failed := sum(samples.outcomes[1:])) > excluded * sum(samples.outcomes):
         yield f"only a lower bound if a timeout ended any of {plural(failed, 'failed request')}"

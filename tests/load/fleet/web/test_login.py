@@ -76,9 +76,9 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         page.get_by_label("Password").first.fill(PASSWORD)
         page.get_by_role("button", name="Login").click()
 
-        page.get_by_label("Threshold").fill("p99{clock tick}<5s; p98<5ms")
+        page.get_by_label("Threshold").fill("p99{clock tick}<5s; p980<5ms")
         page.get_by_role("button", name="Start").click()
-        expect(page.get_by_text("'p98<5ms': there is no metric p98")).to_be_visible()  # and nothing has begun
+        expect(page.get_by_text("'p980<5ms': there is no metric p980")).to_be_visible()  # and nothing has begun
         keep(page, "threshold-mistyped")
         assert not (tmp_path / "mine").exists()
         page.get_by_label("Threshold").fill("p99{clock tick}<5s; rate>1000000")
