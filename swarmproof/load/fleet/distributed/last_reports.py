@@ -2,6 +2,7 @@
 
 import logging
 import time
+from collections.abc import Callable
 from typing import Any, Final
 
 import gevent
@@ -22,7 +23,7 @@ _RECEIVING: Final = "receiving the workers' records"
 
 
 class Outstanding:
-    """The workers whose records of a test have not all arrived; for the web UI, where workers stop but do not quit."""
+    """The workers whose records of a test have not all arrived."""
 
     def __init__(self) -> None:
         self._heard_at: dict[str, float] = {}
@@ -36,11 +37,15 @@ class Outstanding:
         else:
             self._heard_at[worker] = time.monotonic()
 
+    def is_reporting(self, worker: str) -> bool:
+        """Whether `worker` has more to send, and has reported recently."""
+        return worker in self._heard_at and time.monotonic() <= self._heard_at[worker] + SILENCE_S
+
     def wait(self) -> set[str]:
         """Wait while any of them still reports; returns those whose records remain incomplete."""
         self.progress.restart()
         while self._heard_at:
-            if self.progress.has_expired or time.monotonic() > max(self._heard_at.values()) + SILENCE_S:
+            if self.progress.has_expired or not any(map(self.is_reporting, self._heard_at)):
                 logger.warning("%d workers did not send a final report", len(self._heard_at))
                 break
             advance(_RECEIVING)
@@ -48,11 +53,14 @@ class Outstanding:
         return set(self._heard_at)
 
 
-def wait_for_last_reports(runner: Any, progress: StallTimer | None = None) -> set[str]:
+def wait_for_last_reports(
+    runner: Any, progress: StallTimer | None = None, expects_more: Callable[[], bool] = bool
+) -> set[str]:
     """Tell the workers to quit and process their remaining messages. Call it on a master that is quitting.
 
     Returns the ids of the workers that never confirmed. A worker that died in the last seconds of a run is noticed only
-    here. The caller restarts `progress` while a backlog of records arrives.
+    here. The caller restarts `progress` while a backlog of records arrives. `expects_more` returns whether a worker
+    that has already confirmed still has records to send.
     """
     if len(runner.greenlet):  # stopped by a signal, so Locust has not told the workers to quit yet
         runner.quit()
@@ -62,7 +70,7 @@ def wait_for_last_reports(runner: Any, progress: StallTimer | None = None) -> se
     progress.limit_s += silence_s
     progress.restart()
     heard = time.monotonic()
-    while waited_for and not progress.has_expired:
+    while (waited_for or expects_more()) and not progress.has_expired:
         advance(_RECEIVING)
         # Poll first: Locust's reader was killed in a blocking read, which the socket still considers in progress.
         if not runner.server.socket.get(zmq.EVENTS) & zmq.POLLIN:

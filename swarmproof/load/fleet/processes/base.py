@@ -7,6 +7,8 @@ and adds up the results.
 import contextlib
 import math
 import os
+import re
+import secrets
 import socket
 import time
 from collections.abc import Iterator
@@ -43,6 +45,12 @@ FLUSH_EVERY_S: Final = 1.0
 AFTER_THE_SECOND_S: Final = 0.02
 
 
+def _new_process_id() -> str:
+    """Host name and process id are not unique: a restarted container keeps both, and containers can share them."""
+    host = re.sub(r"[^A-Za-z0-9_.-]", "_", socket.gethostname())
+    return f"{host}-{secrets.token_hex(6)}-{os.getpid()}"
+
+
 class RunExtension:
     """The base of the extension in each process. `loading` records this process's users; a master has None."""
 
@@ -52,6 +60,8 @@ class RunExtension:
     def __init__(self, environment: Any, loading: Loading | None) -> None:
         self.environment = environment
         self.loading = loading
+        #: Identifies this process in the names of its record files.
+        self.process_id = _new_process_id()
         self._ticker: Any = None
         self._inspector: Any = None
         self._blocked = BlockedUsers(environment.runner)
@@ -187,7 +197,7 @@ class RunExtension:
         """Add to the records of a run without the recorder."""
         if not run.latency_dir.is_dir():
             return  # a remote worker has removed its temporary directory
-        process = f"listeners-{socket.gethostname()}-{os.getpid()}"
+        process = f"listeners-{self.process_id}"
         log = LatencyLog(run.latency_dir / f"{process}.msgpack", process)
         log.append(delta := {"clock": read_clock(), "operations": {}} | entries)
         log.close()

@@ -2,8 +2,6 @@
 
 import contextlib
 import logging
-import os
-import socket
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -64,7 +62,7 @@ class Worker(RunExtension):
 
     def _begin(self) -> bool:
         options = self.environment.parsed_options
-        process = f"worker-{socket.gethostname()}-{os.getpid()}"
+        process = f"worker-{self.process_id}"
         directory = Path(own_option(options, "run_dir") or "")
         if self._shipper:  # of the previous test
             self._shipper.close()

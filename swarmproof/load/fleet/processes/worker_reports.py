@@ -27,6 +27,7 @@ class WorkerReports:
         self._losses = LostWorkers(runner)
         self._receiver: Receiver | None = None
         self._outstanding = Outstanding()
+        self._recording: set[str] = set()  # workers that have begun this test, and not sent their last report
         self._clocks = clock_offsets.attach(runner, str)
         self.unreported = Unreported()
 
@@ -37,6 +38,7 @@ class WorkerReports:
     def forget(self) -> None:
         """Put the previous test away. Reports are ignored until `receive_into`."""
         self._receiver, self._outstanding = None, Outstanding()
+        self._recording = set()
         self._losses.start()
         self.unreported.start()
 
@@ -52,6 +54,7 @@ class WorkerReports:
     def note_hello(self, worker: str, *, has_files_here: bool) -> None:
         if has_files_here:
             self._losses.has_files_here(worker)
+        self._recording.add(worker)
         self._outstanding.heard(worker, is_last=False)
 
     def receive(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
@@ -66,7 +69,9 @@ class WorkerReports:
             self.unreported.heard(client_id, deltas)
             if receiver.lacking:
                 self._runner.send_message(RESEND, receiver.lacking, client_id=client_id)
-            self._outstanding.heard(client_id, is_last=report.get("is_last", True) and not receiver.lacking)
+            if is_last := report.get("is_last", True):
+                self._recording.discard(client_id)
+            self._outstanding.heard(client_id, is_last=is_last and not receiver.lacking)
             if report.get("wants_receipt"):  # part of the backlog of a worker that has stopped
                 self._runner.send_message(RECEIPT, client_id=client_id)
                 if not receiver.lacking:
@@ -84,8 +89,17 @@ class WorkerReports:
         self._losses.lost |= self._outstanding.wait()
 
     def wait_after_quit(self) -> None:
+        """Wait for the last reports of all workers.
+
+        After a signal, a worker says that it quits before it stops its users. Locust then forgets it, and would neither
+        wait for its records nor notice that it was killed.
+        """
         self.look()  # one may have gone missing since the last second
-        self._losses.lost |= wait_for_last_reports(self._runner, self._outstanding.progress)
+        self._losses.lost |= wait_for_last_reports(self._runner, self._outstanding.progress, self._expects_more)
+        self._losses.lost |= self._recording
+
+    def _expects_more(self) -> bool:
+        return any(map(self._outstanding.is_reporting, self._recording - self.lost))
 
     def note_incomplete_files(self) -> None:
         if self._receiver:

@@ -65,12 +65,12 @@ class Fleet:
 
     def wait_until_recorded(self, worker: Process) -> None:
         """Until an operation of that worker has ended in the history: a worker is there before its users are."""
-        process = f"worker-{os.uname().nodename}-{worker.pid}"
+        suffix = f"-{worker.pid}"
 
         def is_recorded() -> bool:
-            return any(one.process == process and one.status == "ok" for one in read_operations(self.run))
+            return any(one.process.endswith(suffix) and one.status == "ok" for one in read_operations(self.run))
 
-        wait_until(is_recorded, f"an operation of {process}", 60)
+        wait_until(is_recorded, f"an operation of process {worker.pid}", 60)
 
     @property
     def load(self) -> dict[str, Any]:
