@@ -121,10 +121,10 @@ def _coalesced(bursts: _Bursts) -> _Bursts:
 
 
 class Availability(Timeline):
-    """A timeline with the `successes`, `failures` and `waits` of its requests. It knows nothing about faults.
+    """A timeline with the `successes`, `failures` and `waits` of its requests.
 
     The seconds before `usual_until` show what is usual; by default, the first two with a success do. Failures before
-    `warm_s`, the end of the warm-up, are not usual.
+    `warm_s`, the end of the warm-up, are not usual. Requests in flight may have been broken off at `faults_s`.
     """
 
     def __init__(
@@ -135,6 +135,7 @@ class Availability(Timeline):
         *,
         usual_until: int | None = None,
         warm_s: float = 0.0,
+        faults_s: Sequence[float] = (),
         history: UserHistory | None = None,
         pause: Pause = lambda: None,
     ) -> None:
@@ -155,6 +156,9 @@ class Availability(Timeline):
         self.in_flight_s = max(GAP_S, self.usual_s)
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
         others = [burst for burst in others if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)]
+        if faults_s:
+            slow = sorted((burst.first_ended_s, _took_s(burst)) for burst in others if burst.ending == Ending.SUCCEEDED)
+            others = [self._since_fault(burst, faults_s, slow) for burst in others]
         self.successes = Successes(successes)
         self.failures = sorted(self._failures(burst, stalled_s) for burst in others if burst.ending != Ending.SUCCEEDED)
         stalled = [burst for burst in others if _took_s(burst) > stalled_s]
@@ -239,6 +243,22 @@ class Availability(Timeline):
         return _took_s(burst) > max(stalled_s, HANGS_S) and any(
             self.latency.abandoned_in(name or "", at_s) for name in self.request_names for at_s in seconds
         )
+
+    @staticmethod
+    def _since_fault(burst: Burst, faults_s: Sequence[float], slow: Sequence[tuple[float, float]]) -> Burst:
+        """Date the requests that a fault broke from that fault, unless they had stalled beside the latest responses.
+
+        `slow` has the end and the response time of the slow successes, in order.
+        """
+        sent_s, ended_s = burst.first_sent_s, burst.first_ended_s
+        fault_s = burst.ending in _FAILING and min((at_s for at_s in faults_s if sent_s < at_s <= ended_s), default=0)
+        if not fault_s:
+            return burst
+        waited_s = fault_s - sent_s
+        recent = slow[bisect_left(slow, (sent_s - waited_s,)) : bisect_left(slow, (fault_s,))]
+        if not any(waited_s <= STALL_FACTOR * took_s for _, took_s in recent):
+            return burst
+        return burst._replace(first_sent_s=fault_s, last_sent_s=max(burst.last_sent_s, fault_s))
 
     def _failures(self, burst: Burst, stalled_s: float) -> Sign:
         """Timeouts are dated when they were sent: giving up says nothing about the server."""

@@ -52,9 +52,9 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     found: list[Incident] = []
     pooled: list[Incident] = []
     gaps: list[tuple[str, Gap]] = []
-    whole = requests.timeline(pools[ALL_NAMES]) if ALL_NAMES in pools else None
+    whole = requests.timeline(pools[ALL_NAMES], faults_s=faults_s) if ALL_NAMES in pools else None
     for name, members in tracked("looking for outages", [*pools.items(), *subjects.items()]):
-        line = whole if whole and name == ALL_NAMES else requests.timeline(members)
+        line = whole if whole and name == ALL_NAMES else requests.timeline(members, faults_s=faults_s)
         if not line.good:
             found += _never_worked(name, line, demand) if name in subjects else ()
         else:
