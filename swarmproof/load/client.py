@@ -357,7 +357,7 @@ class Client(BaseClient):
             recording.failed(name, intended_ns, call_ns, return_ns, failure)
             self._give_up(pace, failure, pauses=True)
             return False
-        recording.goes_one_way(name)
+        recording.goes_one_way(name, return_ns)
         recording.succeeded(name, intended_ns, call_ns, return_ns)
         if not self.connector.is_in_push:
             self.last_failure = None

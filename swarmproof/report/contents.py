@@ -14,6 +14,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.measurements.breakers import Breakers, read_breakers
+from swarmproof.records.measurements.evidence import UNREPORTED
 from swarmproof.records.measurements.latency import FAILED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import Violation, read_violations
@@ -108,6 +109,12 @@ class Contents:
         return result_of(self.stored, [*info.harness_problems, *self.problems], info.load.locust_exit)
 
     @property
+    def raised_calls(self) -> int:
+        """The calls that failed with an exception, and that their client did not report as requests."""
+        seconds, first_s = self.latency.evidence.raised_calls(*UNREPORTED), int(self.latency.span().begin_s)
+        return sum(number for at_s, number in seconds.items() if at_s >= first_s)
+
+    @property
     def clients_saw(self) -> str:
         """Requests, failures, p99 and the longest outage, in one line."""
         if not self.latency.operations():
@@ -116,6 +123,8 @@ class Contents:
         parts = [f"{count(total.failed)} of {count(total.count)} requests failed"]
         if attempts := self.latency.count_in(Role.CONNECT, FAILED):
             parts[0] += f" (besides {count(attempts)} failed connection attempt{'s' * (attempts > 1)})"
+        if raised := self.raised_calls:
+            parts.append(f"{count(raised)} more raised an error")
         if total.unknown:
             parts.append(f"{count(total.unknown)} with unknown outcome")
         parts.append(f"p99 {times_of(total, [total.p99_us])[0]}")

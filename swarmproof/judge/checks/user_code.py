@@ -2,6 +2,7 @@
 
 An `assert` that fails is the scenario's own check of the server: invalid. Any other exception says that the scenario
 did not do what it was written for: unknown. What follows from a request that a planned fault broke changes nothing.
+Neither does a call that the fault broke and that its client did not report; the thresholds count it as a failure.
 """
 
 from collections import Counter
@@ -17,11 +18,11 @@ from swarmproof.judge.checks import protocol
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import RULES
+from swarmproof.judge.observations.rules import RULES, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
-from swarmproof.records.measurements.evidence import Place, Raised
+from swarmproof.records.measurements.evidence import BROKEN_CALLS, Place, Raised
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
 from swarmproof.records.run.observations import Observation
@@ -32,11 +33,7 @@ NAME = "user code"
 _NAMED = 3
 _KEPT = 20
 _CHECK_THE_RESPONSE = "each followed a failed request: check its response before using it, or add --tolerate exceptions"
-#: A fault does not explain these if no failed request was reported, because `fail_ratio` would leave them out.
-_CONNECTION_ERRORS = frozenset(
-    kind.__name__ for kind in (ConnectionError, ConnectionRefusedError, ConnectionResetError, BrokenPipeError)
-)
-_REPORT_IT = "catch OSError there, and pass it as exception= to the `request` event, so that it is a failed request"
+_REPORT_IT = "see why these calls failed; to record them by name, pass the error as exception= to the `request` event"
 
 
 class _Finding(NamedTuple):
@@ -66,11 +63,13 @@ def check(case: Case) -> Check | None:
         observe = partial(Observation, kind, place.exception, text)
         # An assert that fails after a success may have found what the fault destroyed.
         caused = Counter({at_s: count for at_s, count in what.after_loss.items() if _in_fault(accounting, at_s)})
+        broken = what.calls_by_second(BROKEN_CALLS)
+        caused += _broken_by_faults(broken, accounting, case.latency)
         delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, case.latency, users)
         if caused.total() + delayed.total() == what.count:
             caused += delayed
         # These are symptoms of an outage that fails the run anyway, and no flaw of the test.
-        later = Counter() if place.is_check else what.after_loss - caused
+        later = Counter() if place.is_check else what.after_loss + broken - caused
         in_outages = sum(count for at_s, count in later.items() if any(at_s in seconds for seconds in outages))
         explained = min(caused.total() + in_outages, what.count)
         excused += explained
@@ -105,7 +104,7 @@ def check(case: Case) -> Check | None:
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
-    is_unreported = found[0].place.exception in _CONNECTION_ERRORS and not raised[found[0].place].after_loss
+    is_unreported = bool(raised[found[0].place].calls_by_second(BROKEN_CALLS))
     step = _CHECK_THE_RESPONSE if follow_failures else _REPORT_IT if is_unreported else ""
     result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", step, in_full=reason), evidence)
     # Without a connection, `on_connect` has never stored what the tasks need.
@@ -132,6 +131,21 @@ def _violating_outages(case: Case, accounting: Accounting) -> set[range]:
 def _in_fault(accounting: Accounting, at_s: int, for_s: float = 0) -> bool:
     period_ns = at_s * NS_PER_S, at_s * NS_PER_S + round(max(for_s, 0) * NS_PER_S)
     return accounting.fault_behind(Observation(SCRIPT_EXCEPTION, "", "", *period_ns)) is not None
+
+
+def _broken_by_faults(broken: Counter[int], accounting: Accounting, latency: LatencyStore) -> Counter[int]:
+    """Count the calls that raised during faults, by second; none unless the load shows that they stopped raising.
+
+    No request name has these failures, so the liveness check may not see that they went on until the load ended.
+    """
+    if not (seconds := sorted(at_s for at_s in broken if _in_fault(accounting, at_s))):
+        return Counter()
+    last_s, end_s = seconds[-1], latency.span().end_s
+    interval_s = last_s - seconds[-2] if seconds[1:] else 1
+    has_stopped = last_s + 1 + 2 * interval_s <= end_s or not _in_fault(accounting, last_s, end_s - last_s)
+    has_worked = any(latency.outcomes(name, last_s + 1)[OK] for name in latency.evidence.custom or latency.operations())
+    is_tolerated = accounting.explanation(Observation(UNPROVEN_RECOVERY, "", ""))
+    return Counter({at_s: broken[at_s] for at_s in seconds if (has_stopped and has_worked) or is_tolerated})
 
 
 def _delayed_by_faults(what: Raised, accounting: Accounting, latency: LatencyStore, users: float) -> Counter[int]:

@@ -41,6 +41,7 @@ from swarmproof.judge.outages.periods import (
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
+from swarmproof.records.measurements.evidence import BROKEN_CALLS
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
@@ -114,6 +115,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         _share_bounds(impact, [outage for outage in asked.values() if outage.has_ended], blackout, during)
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
+    _add_raised_calls(impacts, latency)
     _add_script_causes(impacts, latency, Clients(requests.info.to_json(), ()))
 
 
@@ -204,6 +206,15 @@ def _add_doubt(incident: Incident, impact: Impact, last: Impact) -> None:
                 outage.set_incidents([*outage.incidents, incident], last.begin_s)
             else:
                 outage.state = State.OPEN
+
+
+def _add_raised_calls(impacts: Sequence[Impact], latency: LatencyStore) -> None:
+    """The users had not recovered while calls raised unreported, although other calls may have succeeded."""
+    seconds = latency.evidence.raised_calls(*BROKEN_CALLS)
+    for impact in impacts:
+        last_s = max((at_s for at_s in seconds if impact.first <= at_s < impact.stop), default=0)
+        if last_s and not only_slows(impact.fault) and last_s > impact.resumed_s:
+            impact.harmed_until_s[ALL_NAMES] = max(last_s + 1, impact.harmed_until_s.get(ALL_NAMES, 0))
 
 
 def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients: Clients) -> None:

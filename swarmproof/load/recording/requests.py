@@ -272,9 +272,11 @@ class Recording:
         """Report that the client repeats a request after this failure, which is then in no statistics."""
         observe_resend(self.operation(name), f"an attempt failed ({failure})")
 
-    def goes_one_way(self, name: str) -> None:
-        """This operation is not answered: that it went well is no evidence of a reply."""
-        recorder.evidence.one_way.add(self.operation(name))
+    def goes_one_way(self, name: str, return_ns: int = 0) -> None:
+        """Count a send that expects no reply, so that its success and its time are not taken for a reply's."""
+        known = self._tallies.get(name)
+        operation = known[0].operation if known else self.operation(name)
+        recorder.evidence.sends[operation][(return_ns or monotonic_ns()) // NS_PER_S] += 1
 
     def note_listening(self) -> None:
         """A user waits for pushes, so that the verdict can say if none came."""

@@ -62,7 +62,6 @@ class Tally:
 
     __slots__ = (
         "_environment",
-        "_operation",
         "adding",
         "appends",
         "call",
@@ -71,13 +70,14 @@ class Tally:
         "length",
         "lengths_sum",
         "name",
+        "operation",
         "request_type",
         "returned",
     )
 
     def __init__(self, environment: Any, operation: str, request_type: str, name: str, length: int) -> None:
         self._environment = environment
-        self._operation = operation
+        self.operation = operation
         self.request_type = request_type
         self.name = name
         self.length = length
@@ -109,7 +109,7 @@ class Tally:
         while self.returned and len(responses_ns) + (counts[0] if counts else 1) <= most:
             intended_ns, call_ns, return_ns = self.intended.pop(0), self.call.pop(0), self.returned.pop(0)
             for _ in range(counts.pop(0) if counts else 1):
-                recorder.latency.record(self._operation, intended_ns, call_ns, return_ns)
+                recorder.latency.record(self.operation, intended_ns, call_ns, return_ns)
                 responses_ns.append(return_ns - intended_ns)
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum
@@ -132,7 +132,7 @@ class Tally:
         returned = yield from _as_array(taken[2])
         counts = (yield from _as_array(taken[3])) if taken[3] else None
         lengths_sum += self.length * (len(returned) if counts is None else int(counts.sum()))
-        yield from recorder.latency.record_runs_in_parts(self._operation, intended, call, returned, counts)
+        yield from recorder.latency.record_runs_in_parts(self.operation, intended, call, returned, counts)
         yield
         statistics = self._environment.stats
         entries = (statistics.total, statistics.entries[(self.name, self.request_type)])

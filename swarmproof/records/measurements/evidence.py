@@ -6,9 +6,10 @@ which operations were answered without a check of ours. It travels and is stored
 
 import errno
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from enum import Enum
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
@@ -35,6 +36,8 @@ REDIRECTED: Final = "redirected"
 #: The keys of `Evidence.activity`.
 USERS_STARTED: Final = "users started"
 USERS_ENDED: Final = "users ended"
+#: Those of `USERS_STARTED` that have left `on_start`, in whatever way.
+USERS_PAST_ON_START: Final = "users past on_start"
 #: Those that an exception ended.
 USERS_DIED: Final = "users died"
 #: How often a user asked to end the load, and how many processes completed their `--iterations`.
@@ -54,7 +57,7 @@ _OF_TASKS: Final = (TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US, LAT
 #: Users that have had no request since the previous second, and those of them that are known to sleep.
 USERS_QUIET: Final = "users quiet"
 USERS_ASLEEP: Final = "users asleep"
-_OF_USERS: Final = (USERS_STARTED, USERS_ENDED, USERS_DIED, USERS_QUIET, USERS_ASLEEP)
+_OF_USERS: Final = (USERS_STARTED, USERS_PAST_ON_START, USERS_ENDED, USERS_DIED, USERS_QUIET, USERS_ASLEEP)
 _ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, CONNECTS, DATAGRAM_CONNECTS, QUITS, ITERATIONS_DONE)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
@@ -72,19 +75,23 @@ _SHORTAGES: Final = {
 _LINKS_FOLLOWED: Final = 20
 
 
-def shortage_in(error: BaseException | None) -> str:
-    """What this machine lacked, if that is why it failed: also when the error was raised because of such a one."""
+def causes_of(error: object) -> Iterator[BaseException]:
+    """Yield an exception, the one that it wraps or was raised from, and so on."""
     for _ in range(_LINKS_FOLLOWED):
-        if error is None:
-            return ""
-        if isinstance(error, MemoryError):
-            return _SHORTAGES[errno.ENOMEM]
-        if isinstance(error, OSError) and error.errno in _SHORTAGES:
-            return _SHORTAGES[error.errno]
+        if not isinstance(error, BaseException):
+            return
+        yield error
         inner = next((part for part in error.args if isinstance(part, BaseException)), None)  # urllib3 wraps so
         error = error.__cause__ or error.__context__ or inner or getattr(error, "reason", None)
-        if not isinstance(error, BaseException):
-            return ""
+
+
+def shortage_in(error: BaseException | None) -> str:
+    """What this machine lacked, if that is why it failed: also when the error was raised because of such a one."""
+    for cause in causes_of(error):
+        if isinstance(cause, MemoryError):
+            return _SHORTAGES[errno.ENOMEM]
+        if isinstance(cause, OSError) and cause.errno in _SHORTAGES:
+            return _SHORTAGES[cause.errno]
     return ""
 
 
@@ -112,6 +119,23 @@ class Place(NamedTuple):
     lacks_setup: bool = False
 
 
+class CallFailure(Enum):
+    """What the causes of an exception show about a call that is not known to be among the failed requests."""
+
+    #: The network or a network library ended it.
+    CONNECTION = "connection"
+    TIMEOUT = "timeout"
+    #: One of those, right after a failed request that may be the same call.
+    POSSIBLY_COUNTED = "possibly counted"
+    #: A call may have failed, but the exception may also be a mistake or a check of the script.
+    POSSIBLE = "possible"
+
+
+#: The calls that certainly failed and are missing from the requests, and all that a fault can explain.
+UNREPORTED: Final = (CallFailure.CONNECTION, CallFailure.TIMEOUT)
+BROKEN_CALLS: Final = (*UNREPORTED, CallFailure.POSSIBLY_COUNTED)
+
+
 @dataclass(slots=True)
 class Raised:
     """How often it happened at one place, and what the first one said.
@@ -125,6 +149,11 @@ class Raised:
     after_loss: Counter[int] = field(default_factory=Counter)
     #: Those with successes in between, by the second of the user's last failure: how many, and the longest delay (s).
     delayed: dict[int, tuple[int, float]] = field(default_factory=dict)
+    #: Those that ended a call, by their second. `BROKEN_CALLS` are neither in `after_loss` nor in `delayed`.
+    calls: defaultdict[CallFailure, Counter[int]] = field(default_factory=lambda: defaultdict(Counter))
+
+    def calls_by_second(self, failures: Iterable[CallFailure]) -> Counter[int]:
+        return sum((self.calls[failure] for failure in failures if failure in self.calls), Counter())
 
     def add_delayed(self, loss_s: int, count: int, delay_s: float) -> None:
         known, longest_s = self.delayed.get(loss_s, (0, 0.0))
@@ -142,6 +171,8 @@ class Evidence:
         self.idle: Counter[str] = Counter()
         #: Operations of others' clients, whose replies only they have looked at.
         self.heard: set[str] = set()
+        #: Those of them that Locust's HTTP clients did not report, so that their failures may be missing.
+        self.custom: set[str] = set()
         #: What our clients count under each operation.
         self.roles: dict[str, Role] = {}
         self._new_roles: dict[str, str] = {}
@@ -149,6 +180,8 @@ class Evidence:
         self.after_on_start: set[str] = set()
         #: Operations that the protocol does not answer.
         self.one_way: set[str] = set()
+        #: Their successful sends by monotonic second, since calls may have the same name. Empty up to release 0.3.0.
+        self.sends: defaultdict[str, defaultdict[int, int]] = defaultdict(lambda: defaultdict(int))
         #: Operations with replies whose content neither `expect=` nor a `check` examined.
         self.unchecked: set[str] = set()
         #: Operations whose times are the intervals between a server's own messages, not response times.
@@ -200,10 +233,18 @@ class Evidence:
         """Return whether an operation counts the connection attempts of any client, ours or not."""
         return self.role_of(operation) is Role.CONNECT or (operation in self.heard and is_connection_attempt(operation))
 
-    def add_raised(self, place: Place, message: str, after_loss_s: int | None, last_failure_ns: int = 0) -> None:
+    def add_raised(
+        self,
+        place: Place,
+        message: str,
+        after_loss_s: int | None,
+        last_failure_ns: int = 0,
+        call: tuple[CallFailure, int] | None = None,
+    ) -> None:
         """One exception; `after_loss_s` is the monotonic second, if a failed request came right before it.
 
         `last_failure_ns`: when any request of its user last failed, for an exception that has just been raised.
+        `call`: how and in which second a call failed, if the exception ended one.
         """
         raised = self.raised.get(place)
         if raised is None:
@@ -211,10 +252,19 @@ class Evidence:
                 place, message = Place(place.is_check, OTHERS, "", "", place.lacks_setup), ""
             raised = self.raised.setdefault(place, Raised(message=redact(message)[:TEXT_KEPT]))
         raised.count += 1
+        if call:
+            failure, at_s = call
+            raised.calls[failure][at_s] += 1
+            if failure in BROKEN_CALLS:
+                return
         if after_loss_s is not None:
             raised.after_loss[after_loss_s] += 1
         elif last_failure_ns:
             raised.add_delayed(last_failure_ns // NS_PER_S, 1, (time.monotonic_ns() - last_failure_ns) / NS_PER_S)
+
+    def raised_calls(self, *failures: CallFailure) -> Counter[int]:
+        """Count, by monotonic second, the calls that raised an exception in one of these ways."""
+        return sum((raised.calls_by_second(failures) for raised in self.raised.values()), Counter())
 
     def observe(self, kind: str, subject: str, text: str) -> None:
         """Report something abnormal that has just happened; the arguments are those of `Observation`."""
@@ -262,6 +312,10 @@ class Evidence:
     def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
         _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
 
+    def add_sends(self, operation: str, by_second: dict[int, int], shift_s: int = 0) -> None:
+        for second, count in by_second.items():
+            self.sends[operation][int(second) + shift_s] += int(count)
+
     def note_write(self, ledger: str) -> None:
         self.last_writes[ledger] = time.monotonic_ns() // NS_PER_S
 
@@ -303,11 +357,18 @@ class Evidence:
             ]
         if delayed := [[*place, raised.delayed] for place, raised in self.raised.items() if raised.delayed]:
             taken["raised_later"] = delayed
+        for place, raised in self.raised.items():
+            for failure, seconds in raised.calls.items():
+                taken.setdefault("raised_calls", []).append([*place, failure.value, dict(seconds)])
+        if self.sends:
+            taken["sends"] = {name: dict(seconds) for name, seconds in self.sends.items()}
+            self.one_way.update(self.sends)
+            self.sends.clear()
         for name in ("refused", "idle", "destinations", "acknowledged_by", "client_errors", "rejected_replies"):
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
-        for name in ("heard", "one_way", "unchecked", "intervals", "after_on_start", "waits_of_script"):
+        for name in ("heard", "custom", "one_way", "unchecked", "intervals", "after_on_start", "waits_of_script"):
             if new := getattr(self, name) - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
@@ -347,6 +408,11 @@ class Evidence:
             for second, (count, delay_s) in delayed.items():
                 raised = self.raised.setdefault(Place(*fields), Raised())
                 raised.add_delayed(int(second) + shift_s, int(count), float(delay_s))
+        for *fields, failure, seconds in taken.get("raised_calls", ()):
+            counted = self.raised.setdefault(Place(*fields), Raised()).calls[CallFailure(failure)]
+            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        for operation, seconds in taken.get("sends", {}).items():
+            self.add_sends(redact(str(operation)), seconds, shift_s)
         for kind, subject, text, seconds in taken.get("observed", ()):
             counted = self._seconds_of(str(kind), str(subject), str(text))
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
@@ -364,6 +430,7 @@ class Evidence:
         for operation, paths in taken.get("diverted_to", {}).items():
             for path in _names(paths):
                 self._note_diversion(str(operation), path)
+        self.custom.update(_names(taken.get("custom", ())))
         self.heard.update(_names(taken.get("heard", ())))
         for operation, role in taken.get("roles", {}).items():
             self.note_role(redact(str(operation)), Role(role))

@@ -257,9 +257,11 @@ class LatencyStore:
         if self._name_limit is not None and gap:
             others = OTHER_MESSAGES if operation in evidence.intervals else OTHER_NAMES
             row = self._name_limit.operation(request_type, name, others)
-        for names in (evidence.heard, evidence.one_way, evidence.intervals, evidence.after_on_start):
+        for names in (evidence.heard, evidence.custom, evidence.one_way, evidence.intervals, evidence.after_on_start):
             if operation in names:
                 names.add(row)
+        if row != operation:
+            evidence.add_sends(row, evidence.sends.pop(operation, {}))
         if operation in evidence.roles:
             evidence.note_role(row, evidence.roles[operation])
         return row
@@ -395,6 +397,21 @@ class LatencyStore:
         """Return the response times without the zeros that earlier releases stored for untimed events."""
         times = self.histogram(operation, RESPONSE, start_s, end_s)
         return times if times.min_us else replace(times.above(0), sum_us=times.sum_us)
+
+    def sends(self, operation: str | None, start_s: int, end_s: int) -> int:
+        """Count the successes that expected no reply. Their time is that of a write to the socket."""
+        count, recorded = 0, self.evidence.sends
+        for name in self.evidence.one_way.intersection(self._names(operation)):
+            ok, seconds = self.outcomes(name, start_s, end_s)[OK], recorded.get(name)
+            count += min(ok, sum(seconds.get(at_s, 0) for at_s in range(start_s, end_s))) if seconds else ok
+        return count
+
+    def reply_times(self, start_s: int, end_s: int) -> Histogram:
+        """Return the times of all operations without `sends`, which are taken to be the quickest of their name."""
+        if not self.evidence.one_way:
+            return self.timed(None, start_s, end_s)
+        by_name = ((self.timed(name, start_s, end_s), self.sends(name, start_s, end_s)) for name in self._names(None))
+        return merge([times.highest(times.total - sends) for times, sends in by_name])
 
     def untimed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
         """Count the successes without a response time, such as sent or pushed messages. They are not responses."""

@@ -30,8 +30,10 @@ def clients_text(contents: Contents, replies: Value) -> str:
     parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
     if contents.with_warm_up is not None:
         parts[0] += " after the warm-up"
-    if attempts := contents.latency.count_in(Role.CONNECT, FAILED):
-        parts[0] += f" (besides {some(attempts, 'connection attempt')})"
+    attempts, raised = contents.latency.count_in(Role.CONNECT, FAILED), contents.raised_calls
+    besides = {some(attempts, "connection attempt"): attempts, f"{some(raised, 'call')} that raised an error": raised}
+    if others := " and ".join(text for text, number in besides.items() if number):
+        parts[0] += f" (besides {others})"
     if total.unknown:
         parts.append(f"{count(total.unknown)} had an unknown outcome")
     if wrong := wrong_replies(contents):

@@ -14,7 +14,7 @@ from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, UNREACHED_FILES, d
 from swarmproof.judge.outages.ending import awaited
 from swarmproof.judge.questions import DATA, REPLIES, TEST, Finding
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
-from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence, Place
+from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, CallFailure, Evidence, Place
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
@@ -243,7 +243,8 @@ def test_an_exception_after_a_failed_request_has_its_own_next_step(follows_failu
 
 def test_a_connection_error_without_a_failed_request_has_its_own_next_step():
     load = Session().at(CALL, range(25))
-    load.evidence.add_raised(Place(False, "ConnectionRefusedError", "load.py:9", "task"), "", None)
+    call = CallFailure.CONNECTION, load.ns(2) // 10**9
+    load.evidence.add_raised(Place(False, "ConnectError", "load.py:9", "task"), "", None, call=call)
     (problem,) = verdict_of(load.case()).decision.problems
     assert (problem.kind, "exception=" in problem.next_step) == (SCRIPT_EXCEPTION, True)
 

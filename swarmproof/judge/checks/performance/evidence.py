@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_hangs_may_fail
 from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
 from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence
@@ -92,7 +93,7 @@ def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
 
 
 def why_values_are_missing(samples: Samples) -> str:
-    """Return why a limit is unknown; "" if it holds even if every missing value of a stream or group is a bad one."""
+    """Return why a limit is unknown; "" if it holds even if every missing value of a stream, group or call is bad."""
     limit, info = samples.limit, samples.info
     if info and limit.metric == "fail_ratio":
         # Hanging blocks are recorded when the load ends, so only the last window has them.
@@ -105,7 +106,7 @@ def why_values_are_missing(samples: Samples) -> str:
             count, values = window.total_of(missing), window.values.complete
             if count and values.above(limit.value).count + count > allowed * (values.count + count):
                 return f"{plural(count, 'value')} could not be measured, {WHY_MISSING}"
-    return ""
+    return why_raised_calls_may_miss(samples)
 
 
 def missing_values(store: LatencyStore, name: str, at_least_s: float) -> Counter[int]:

@@ -9,6 +9,7 @@ from swarmproof.judge.checks.performance.limit_names import find_metric, find_re
 from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
 from swarmproof.records.durations import UNITS_S
 from swarmproof.records.measurements import during
+from swarmproof.records.measurements.evidence import UNREPORTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.latency_pages import outcomes_of
@@ -31,6 +32,8 @@ class Samples:
     request: str | None
     #: Failed connection attempts by second. Users that only listen have no failed request to show a dead server.
     refusals: Mapping[int, int]
+    #: For the `fail_ratio` of all requests: the calls that raised without being reported, by second.
+    raised: Mapping[int, int]
 
     @classmethod
     def of(cls, store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> "Samples | None":
@@ -39,7 +42,10 @@ class Samples:
         if limit.operation is not None and (not (info or request) or why_inapplicable(store, limit)):
             return None
         counts_refusals = limit.operation is None and limit.metric in ("rate", "count", "fail_ratio")
-        return cls(store, limit, stretches, load, info, request, store.final_refusals() if counts_refusals else {})
+        refusals: Mapping[int, int] = store.final_refusals() if counts_refusals else {}
+        counts_raised = limit.operation is None and limit.metric == "fail_ratio"
+        raised: Mapping[int, int] = store.evidence.raised_calls(*UNREPORTED) if counts_raised else {}
+        return cls(store, limit, stretches, load, info, request, refusals, raised)
 
     def within(self, *stretches: Stretch) -> "Samples":
         return replace(self, stretches=stretches)
@@ -60,7 +66,22 @@ class Samples:
 
     @cached_property
     def times(self) -> Histogram:
+        if self.limit.operation is None:
+            return merge([self.store.reply_times(*stretch) for stretch in self.stretches])
         return merge([self.store.timed(self.request, *stretch) for stretch in self.stretches])
+
+    @property
+    def sends(self) -> int:
+        """The sends without a reply that a limit on times leaves out, because it does not name them."""
+        if self.limit.operation is not None or not self.limit.is_of_distribution:
+            return 0
+        return sum(self.store.sends(None, *stretch) for stretch in self.stretches)
+
+    def fail_ratio(self, further: int = 0, *, among_successes: int = 0) -> float | None:
+        """Return the share of failures, supposing that `further` calls and some recorded successes had failed too."""
+        further += self.total_of(self.refusals) + self.total_of(self.raised)
+        total = sum(self.outcomes) + further - self.untimed
+        return min((self.outcomes[1] + further + among_successes) / total, 1.0) if total else None
 
     @cached_property
     def outcomes(self) -> tuple[int, int, int]:
@@ -112,9 +133,10 @@ class Samples:
         if metric in ("rate", "count"):
             length_s = self.length_s if metric == "rate" else 1
             return (0 if refused and not ok else ended) / length_s if length_s else None
+        if metric == "fail_ratio":
+            return self.fail_ratio()
         if metric in RATIOS:
-            total = ended + refused - self.untimed
-            return (failed + refused if metric == "fail_ratio" else unknown) / total if total else None
+            return unknown / total if (total := ended - self.untimed) else None
         return self._of_times(self.times) if ended and self.times.total else None
 
     def _of_times(self, times: Histogram) -> float:

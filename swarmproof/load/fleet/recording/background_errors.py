@@ -38,6 +38,7 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_threads,
 )
 from swarmproof.load.locust_adapter.users import runs_user
+from swarmproof.load.recording.raised_calls import unreported_failure
 from swarmproof.records.measurements.evidence import USERS_DIED, Evidence, Place
 from swarmproof.records.recorder import recorder
 
@@ -201,12 +202,15 @@ def _count(failure: _Failure) -> None:
             loss_s = int(failure.at_s)
     if record_unreported(error):  # it left the `with` block of a failed request
         loss_s = int(failure.at_s)
+    how = None
+    if is_scripts or failure.is_spawned_by_script:
+        how = unreported_failure(error, follows_failure=loss_s is not None)
 
     def note(evidence: Evidence) -> None:
         if is_internal and not (is_scripts or failure.is_spawned_by_script):
             observe_internal_error(evidence, error, tb)
         else:
-            evidence.add_raised(place, str(error), loss_s)
+            evidence.add_raised(place, str(error), loss_s, call=(how, int(failure.at_s)) if how else None)
 
     listener_errors.record(note)
 

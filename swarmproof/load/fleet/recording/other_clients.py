@@ -12,7 +12,8 @@ from typing import Any, Final
 
 from gevent import GreenletExit, Timeout, get_hub, getcurrent
 from locust import FastHttpUser
-from locust.contrib.fasthttp import ErrorResponse
+from locust.clients import ResponseContextManager
+from locust.contrib.fasthttp import ErrorResponse, FastResponse
 from locust.runners import MasterRunner
 from requests import Response
 
@@ -24,6 +25,7 @@ from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, d
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
+from swarmproof.load.recording.raised_calls import mark_failure_reported
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
@@ -40,6 +42,7 @@ _MAX_EVENT_DELAY_NS: Final = 60_000_000_000
 #: may have wrapped the method.
 _RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray", "fail_afterwards"})
 _CALLERS_SEARCHED: Final = 4
+_LOCUST_RESPONSES: Final = (FastResponse, ResponseContextManager)
 #: What Locust's HTTP clients return, with the status 0, if no response came.
 _MAY_LACK_A_STATUS: Final = (Response, ErrorResponse)
 #: What they report if a body breaks off, after any status. OSError is too wide: requests raises one for a 4xx status.
@@ -72,6 +75,8 @@ class OthersRequests:
         url: Any = None,
         **_: Any,
     ) -> None:
+        if exception:
+            mark_failure_reported(exception)
         if isinstance(start_time, Recorded):
             return
         took_ns = _ns(response_time, NS_PER_MS)
@@ -85,9 +90,11 @@ class OthersRequests:
         if _was_recorded(f"{request_type} {name}", took_ns):
             return
         operation = recorder.names.operation(request_type, name)
-        recorder.evidence.heard.add(operation)
+        if not isinstance(response, _LOCUST_RESPONSES):
+            recorder.evidence.custom.add(operation)
         if is_stopped and not in_on_stop and took_ns is not None and response is None:
             # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
+            recorder.evidence.heard.add(operation)
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
             recorder.latency.cancelled(operation, since_ns - note_request(getcurrent(), since_ns), since_ns, now_ns)
             recorder.latency.newest = None
@@ -136,6 +143,7 @@ class LoggedRequests:
         if not _recording_caller(sys._getframe(1)):
             self._schedule()
             self._errors[f"{method} {row_name}"] += 1
+            mark_failure_reported(error)
             note_failure(getcurrent(), time.monotonic_ns())
 
     def parts(self) -> Iterator[None]:
@@ -153,6 +161,7 @@ class LoggedRequests:
         unpaired = errors - Counter(operation for operation, *_ in requests)
         requests += [(operation, None, time.monotonic_ns(), 0) for operation in unpaired.elements()]
         for operation, took_ns, return_ns, late_ns in requests:
+            recorder.evidence.custom.add(operation)
             record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK, late_ns)
             errors[operation] -= 1
 

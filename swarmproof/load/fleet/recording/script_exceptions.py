@@ -5,6 +5,7 @@ Locust fires `user_error` for tasks and `on_start`, our clients for codecs and `
 
 import functools
 import sysconfig
+import time
 import traceback
 from collections.abc import Callable
 from pathlib import Path
@@ -17,10 +18,11 @@ from locust import TaskSet, User
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.own_options import own_option
-from swarmproof.records.measurements.evidence import Evidence, Place, loss_of
+from swarmproof.load.recording.raised_calls import unreported_failure
+from swarmproof.records.measurements.evidence import BROKEN_CALLS, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
-from swarmproof.records.tracking.lineage import last_failure_ns, lineage
+from swarmproof.records.tracking.lineage import last_failure_ns, lineage, note_failure
 from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.answering import error_listeners
@@ -50,7 +52,20 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
         return
     message = ": ".join(filter(None, (plugin, str(exception))))
     place = place_of(exception, tb, lacks_setup=lacked_setup(user_instance))
-    recorder.evidence.add_raised(place, message, second_of_loss(user_instance), last_failure_ns(getcurrent()))
+    loss_s = second_of_loss(user_instance)
+    call = _failed_call(exception, has_loss=loss_s is not None) if user_instance is not None else None
+    recorder.evidence.add_raised(place, message, loss_s, last_failure_ns(getcurrent()), call)
+
+
+def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, int] | None:
+    """Return how and in which second the current user's call failed, if its client has not reported that."""
+    greenlet, now_ns = getcurrent(), time.monotonic_ns()
+    follows_failure = has_loss and (loss_of(greenlet) or 0) > getattr(greenlet, "raised_ns", 0)
+    greenlet.raised_ns = now_ns
+    failure = unreported_failure(exception, follows_failure=follows_failure)
+    if failure in BROKEN_CALLS:
+        note_failure(greenlet, now_ns)  # later tasks may lack its result
+    return (failure, now_ns // NS_PER_S) if failure else None
 
 
 def _on_store_error(error: Exception) -> None:
