@@ -3,7 +3,8 @@
 `users`, `servers`, `locustfiles`, `protocols`, `records` and `plans` were packages of their own; they are
 `swarmproof.users` and so on, and some modules have moved since (MOVED). A module of the user's own with one
 of these names always wins: the finder stands first in `sys.meta_path`, since a checkout as working directory would
-otherwise lead to the same files under the old name, and yields to whatever else is found.
+otherwise lead to the same files under the old name, and yields to whatever else is found. An import that fails below
+an old name frees that name again, because the program may extend `sys.path` and try once more.
 
 `swarmproof-old-names.pth` installs it at the start of Python, because the first import of an old program may be
 `servers.connection`. Everything here must therefore stay light.
@@ -20,6 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from types import ModuleType
     from typing import Any
+else:
+    ModuleType = type(sys)
 
 PACKAGES = frozenset({"users", "servers", "locustfiles", "protocols", "records", "plans"})
 #: The hook imports these while it is looking for another module.
@@ -75,6 +78,27 @@ class _Alias:
         return spec.loader.get_code(self._name) if spec and spec.loader else None  # type: ignore[attr-defined]
 
 
+class _TemporaryPackage(ModuleType):
+    """The parent of one old submodule while that is imported. The name belongs to a module of the program."""
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        super().__setattr__(name, value)
+        if isinstance(value, ModuleType):  # the last step of the submodule's import
+            sys.modules.pop(self.__name__, None)
+
+
+class _TemporaryLoader:
+    def __init__(self, submodule: str) -> None:
+        self._submodule = submodule
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        __import__(self._submodule)  # a later failure would leave the temporary package in place
+        return _TemporaryPackage(spec.name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        pass
+
+
 class _AliasingLoader:
     """Wraps a module's loader, to add the names in `aliases.table` after the module has been executed."""
 
@@ -104,7 +128,7 @@ def _spec_with_aliases(name: str, path: Sequence[str] | None) -> ModuleSpec | No
 
 
 def _find_without_hook(name: str, path: Sequence[str] | None) -> ModuleSpec | None:
-    others = (finder for finder in sys.meta_path if finder is not OldNames)
+    others = (finder for finder in sys.meta_path if finder is not OldNames and hasattr(finder, "find_spec"))
     return next(filter(None, (finder.find_spec(name, path) for finder in others)), None)
 
 
@@ -116,69 +140,107 @@ class OldNames:
         cls, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         """The spec of a module with an old name or old attributes. None leaves the import to the other finders."""
-        return cls._spec_of_old_name(name, path) or _spec_with_aliases(name, path)
-
-    @classmethod
-    def _spec_of_old_name(cls, name: str, path: Sequence[str] | None) -> ModuleSpec | None:
-        new = new_name(name)
-        if new is None:
-            return None
-        from importlib.util import find_spec
-
         package, _, below = name.partition(".")
         if package == "swarmproof":
-            if _moved(name) is None and PathFinder.find_spec(name, path) is not None:
-                return None  # today's module of this name
-        else:
-            if below:
-                ours = getattr(sys.modules.get(package), "__name__", None) == new_name(package)
-            else:
-                ours = cls._is_ours(package)
-            if not ours:
-                return None
-        try:
-            found = find_spec(new)
-        except ModuleNotFoundError:
+            return _spec_in_swarmproof(name, path)
+        if package not in PACKAGES or target is not None:  # our modules are reloaded under their new names
             return None
-        if found is None:
+        return _spec_of_old_submodule(name) if below else _spec_of_old_package(name)
+
+
+def _alias_spec(name: str) -> ModuleSpec | None:
+    """The spec that gives today's module under this old name, if there is one."""
+    if (new := new_name(name)) is None:
+        return None
+    from importlib.util import find_spec
+
+    try:
+        found = find_spec(new)
+    except ModuleNotFoundError:
+        return None
+    if found is None:
+        return None
+    is_package = found.submodule_search_locations is not None
+    return ModuleSpec(name, _Alias(new), origin=found.origin, is_package=is_package)  # type: ignore[arg-type]
+
+
+def _spec_in_swarmproof(name: str, path: Sequence[str] | None) -> ModuleSpec | None:
+    is_old = new_name(name) is not None and (_moved(name) is not None or PathFinder.find_spec(name, path) is None)
+    spec = (_alias_spec(name) if is_old else None) or _spec_with_aliases(name, path)
+    # `from users import models` asks for `swarmproof.users.models`.
+    for package in () if spec else filter(_is_alias, PACKAGES):
+        if name.startswith(f"{sys.modules[package].__name__}.") and _find_without_hook(name, path) is None:
+            _free_name(package)
+    return spec
+
+
+def _spec_of_old_package(package: str) -> ModuleSpec | None:
+    theirs, wanted = _find_without_hook(package, None), _module_being_imported(package)
+    if theirs is None:
+        return _alias_spec(package) if wanted == package or _alias_spec(wanted) else None
+    places = theirs.submodule_search_locations
+    if places is None:  # `from records.operations import ...` beside a script records.py, which has no submodules
+        if wanted == package or _alias_spec(wanted) is None:
             return None
-        is_package = found.submodule_search_locations is not None
-        return ModuleSpec(name, _Alias(new), origin=found.origin, is_package=is_package)  # type: ignore[arg-type]
-
-    @classmethod
-    def _is_ours(cls, package: str) -> bool:
-        """Whether nobody else has what is being imported, or it is the checkout's own folder."""
-        from importlib.util import find_spec
-
-        theirs = _find_without_hook(package, None)
-        if theirs is None or _is_empty(theirs):
-            return True
-        ours = find_spec(f"swarmproof.{package}")
-        if ours is None:
-            return False
-        if (
-            theirs.origin
-            and ours.origin
-            and os.path.exists(theirs.origin)
-            and os.path.samefile(theirs.origin, ours.origin)
-        ):
-            return True
-        wanted = _module_being_imported(package)
-        if wanted == package:
-            return False
-        # `import records.operations` beside a script records.py: only ours has that.
-        below = wanted.split(".")[1]
-        places = theirs.submodule_search_locations
-        if places is not None and PathFinder.find_spec(f"{package}.{below}", list(places)) is not None:
-            return False
-        new = new_name(f"{package}.{below}")
-        return new is not None and find_spec(new) is not None
+        return ModuleSpec(package, _TemporaryLoader(new_name(wanted)), is_package=True)  # type: ignore[arg-type]
+    if theirs.origin:
+        is_ours = _is_in_checkout(package, theirs.origin)
+    elif wanted == package:
+        is_ours = _is_empty(places)
+    else:
+        is_ours = _has_only_data(places, wanted) and _alias_spec(wanted) is not None
+    return _alias_spec(package) if is_ours else None
 
 
-def _is_empty(spec: ModuleSpec) -> bool:
-    """A folder with nothing in it but byte code: what an older checkout leaves behind."""
-    places = list(spec.submodule_search_locations or ())
-    return bool(places) and not spec.origin and all({"__pycache__"}.issuperset(os.listdir(place)) for place in places)
+def _spec_of_old_submodule(name: str) -> ModuleSpec | None:
+    package, parent = name.partition(".")[0], name.rpartition(".")[0]
+    if not (_is_alias(parent) or isinstance(sys.modules.get(parent), _TemporaryPackage)):
+        return None
+    if spec := _alias_spec(name):
+        return spec
+    # The program means a package of its own, which may have become reachable since ours took the name.
+    _free_name(package)
+    theirs = _find_without_hook(package, None)
+    if theirs is None or _is_in_checkout(package, theirs.origin or ""):
+        return None
+    has_it = PathFinder.find_spec(name.split(".")[1], list(theirs.submodule_search_locations or ()))
+    return ModuleSpec(name, _Alias(name)) if has_it else None  # type: ignore[arg-type]  # the import begins again
+
+
+def _is_alias(name: str) -> bool:
+    return getattr(sys.modules.get(name), "__name__", "").startswith("swarmproof.")
+
+
+def _free_name(package: str) -> None:
+    """Remove our modules from `sys.modules` under this old name. They stay loaded under their new names."""
+    for name in list(sys.modules):
+        if name.partition(".")[0] == package and _is_alias(name):
+            del sys.modules[name]
+
+
+def _is_in_checkout(package: str, file: str) -> bool:
+    """Whether this is our own `__init__.py`, found under the old name because a checkout is on `sys.path`."""
+    ours = _find_without_hook(f"swarmproof.{package}", sys.modules["swarmproof"].__path__)
+    return bool(ours and ours.origin and os.path.exists(file) and os.path.samefile(file, ours.origin))
+
+
+def _is_empty(folders: Sequence[str]) -> bool:
+    """Whether they have nothing but byte code, which is what an older checkout leaves behind."""
+    try:
+        return bool(folders) and all({"__pycache__"}.issuperset(os.listdir(folder)) for folder in folders)
+    except OSError:  # such as a folder in a zip file
+        return False
+
+
+def _has_only_data(folders: Sequence[str], wanted: str) -> bool:
+    """Whether folders without `__init__.py` have no module, and no subfolder for the import of `wanted`."""
+    from importlib.machinery import all_suffixes
+
+    try:
+        names = [name for folder in folders for name in os.listdir(folder)]
+    except OSError:
+        return False
+    return wanted.split(".")[1] not in names and not any(name.endswith(tuple(all_suffixes())) for name in names)
 
 
 def _module_being_imported(package: str) -> str:
