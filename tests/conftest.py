@@ -16,6 +16,7 @@ del os.environ["LOCUST_SKIP_MONKEY_PATCH"]
 import faulthandler
 import gc
 import signal
+import sys
 from collections import Counter
 from collections.abc import Generator, Iterator
 from typing import Any
@@ -74,6 +75,12 @@ def without_details(monkeypatch: pytest.MonkeyPatch) -> None:
 def no_remembered_secrets() -> None:
     """The password of one test must not be hidden in the output of the next."""
     forget()
+
+
+@pytest.fixture(autouse=True)
+def default_limit_on_digits() -> None:
+    """An RPC client raises it for its process."""
+    sys.set_int_max_str_digits(sys.int_info.default_max_str_digits)
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -6,14 +6,17 @@ of nanoseconds when there is nothing to find:
 - Depth. It reads 1,024 levels and writes 254: what was read could not be sent back. Both ends stop at
   MAX_DEPTH, long before any recursion limit.
 - Numbers. An integer beyond 64 bits silently becomes a float: an id or an echo would come back altered.
-  Such texts are read again, exactly. (One beyond the range of a double is refused by orjson itself, so no
-  integer has more than 309 digits and Python's limit on converting them is never met.)
+  Such texts are read again, exactly. orjson refuses one beyond the range of a double, and so do our servers.
+  Clients read those too, up to Python's limit on digits, which `allow_long_integers` raises.
 - NaN. It is written as `null`: a payload would differ from what was meant. It is refused.
 
 Invalid UTF-8, lone surrogates, NaN in the text, a byte order mark: refused by orjson as RFC 8259 has it.
 """
 
 import json
+import sys
+from dataclasses import fields, is_dataclass
+from enum import Enum
 from typing import Any, Final
 
 import orjson
@@ -21,6 +24,11 @@ import orjson
 # Deeper than any message of ours, well within what orjson can write (254) even when the value is wrapped in
 # a reply, and within Python's recursion limit for the exact path.
 MAX_DEPTH: Final = 128
+
+# Converting an integer takes quadratic time, about 0.1 s at this length, during which no other user runs.
+MAX_DIGITS: Final = 100_000
+#: The limit is the client's, so exceeding it is no violation.
+TOO_MANY_DIGITS: Final = "an integer has too many digits; raise the limit with PYTHONINTMAXSTRDIGITS"
 
 # Each level takes two brackets: a text this short cannot be too deep.
 _SHALLOW_BYTES = 2 * MAX_DEPTH
@@ -41,18 +49,50 @@ class BadJson(ValueError):
     """A text that is not JSON within the limits above, or a value that cannot be written as such."""
 
 
-def load_json(text: str | bytes) -> object:
-    """The value of a JSON text: dict, list, str, int, float, bool or None. Raises BadJson only."""
+class TooManyDigits(BadJson):
+    """Valid JSON with an integer that Python refuses to convert."""
+
+
+def allow_long_integers() -> None:
+    """Let this process read, write and print integers of MAX_DIGITS, unless the user has chosen a limit."""
+    if sys.get_int_max_str_digits() == sys.int_info.default_max_str_digits:
+        sys.set_int_max_str_digits(MAX_DIGITS)
+
+
+def read_integer(digits: str) -> int:
+    """For `parse_int`. Raises TooManyDigits."""
+    try:
+        return int(digits)
+    except ValueError:
+        raise TooManyDigits(TOO_MANY_DIGITS) from None
+
+
+def load_json(text: str | bytes, any_size: bool = False) -> object:
+    """The value of a JSON text: dict, list, str, int, float, bool or None. Raises BadJson only.
+
+    `any_size`: whether to accept integers beyond the range of a double.
+    """
     try:
         data = text.encode() if isinstance(text, str) else text
         value: object = orjson.loads(data)
     except ValueError as error:  # JSONDecodeError and UnicodeEncodeError are ValueErrors
+        if any_size and isinstance(error, orjson.JSONDecodeError) and _has_long_integer(data.translate(_ALIKE)):
+            return _load_beyond_double(data)
         raise BadJson(str(error)) from None
     if len(data) > _SHALLOW_BYTES and _too_deep(value, data):
         raise BadJson(_TOO_DEEP)
     shape = data.translate(_ALIKE)
     if shape.find(_LONG_NUMBER) >= 0 and _has_long_integer(shape):
         value = json.loads(data)
+    return value
+
+
+def _load_beyond_double(data: bytes) -> object:
+    try:
+        value = json.loads(data.decode(), parse_int=read_integer)
+    except (json.JSONDecodeError, UnicodeError, RecursionError) as error:
+        raise BadJson(str(error)) from None
+    _dump_exactly(value)  # refuses what the standard library has let pass: NaN, lone surrogates and depth
     return value
 
 
@@ -98,12 +138,21 @@ def dump_json(value: object, nulls: int = 0) -> bytes:
     return data
 
 
+def as_plain_json(value: Any) -> Any:
+    """For `default=`: lets the standard library write the types that orjson writes, such as UUID. Raises TypeError."""
+    if is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name) for field in fields(value) if not field.name.startswith("_")}
+    return value.value if isinstance(value, Enum) else orjson.loads(orjson.dumps(value))
+
+
 def _dump_exactly(value: object) -> bytes:
     """What orjson refuses but JSON allows (integers beyond 64 bits), without what it lets pass (NaN)."""
     if _deeper_than(value, MAX_DEPTH):
         raise BadJson(_TOO_DEEP)
     try:
-        return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+        return json.dumps(
+            value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=as_plain_json
+        ).encode()
     except (TypeError, ValueError) as error:
         raise BadJson(str(error)) from None
 

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Final, Literal, NamedTuple, get_args
 
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
-from swarmproof.protocols.json_text import BadJson, dump_json, load_json
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS, BadJson, TooManyDigits, dump_json, load_json
 
 Dialect = Literal["call", "jsonrpc"]
 DIALECTS: Final = get_args(Dialect)
@@ -150,7 +150,9 @@ def decode_reply(text: str | bytes, dialect: Dialect = "call") -> RpcReply | lis
     Raises RemoteProtocolError with one of the reasons above. Whether the id was ever asked is for the caller.
     """
     try:
-        message = load_json(text)
+        message = load_json(text, True)
+    except TooManyDigits:
+        raise RemoteProtocolError(TOO_MANY_DIGITS) from None
     except BadJson as error:
         raise RemoteProtocolError(NOT_JSON, str(error)) from None
     if dialect == "call":
@@ -169,7 +171,7 @@ def is_request(text: str | bytes) -> bool:
     True
     """
     try:
-        message = load_json(text)
+        message = load_json(text, any_size=True)
     except BadJson:
         return False
     if not isinstance(message, dict) or not isinstance(message.get("method"), str):

@@ -17,7 +17,7 @@ from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
-from swarmproof.protocols.json_text import BadJson, dump_json, load_json
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS, BadJson, TooManyDigits, dump_json, load_json
 
 # Size limits: one WebSocket message, and one call within it.
 MAX_FRAME_BYTES: Final = 32 * 1024 * 1024
@@ -269,7 +269,7 @@ def _dump(value: dict[str, Any]) -> str:
 
 def decode_client_message(text: str | bytes) -> ClientMessage:
     """What a client says. Raises RemoteProtocolError; `salvage_request_id` may still tell whom to answer."""
-    message = _load(text)
+    message = _load(text, any_size=False)
     op = message["op"]
     if op == "call_tool":
         name, arguments = _text(message, "name", MAX_TOOL_NAME_CHARS), message.get("arguments")
@@ -343,9 +343,11 @@ def decode_extended_message(text: str | bytes) -> ServerMessage | Event:
         return Event(op, message)
 
 
-def _load(text: str | bytes) -> dict[str, Any]:
+def _load(text: str | bytes, any_size: bool = True) -> dict[str, Any]:
     try:
-        message = load_json(text)
+        message = load_json(text, any_size)
+    except TooManyDigits:
+        raise RemoteProtocolError(TOO_MANY_DIGITS) from None
     except BadJson as error:
         raise RemoteProtocolError(NOT_JSON, str(error)) from None
     if not isinstance(message, dict):

@@ -11,6 +11,7 @@ from swarmproof.protocols.calls.framing import Framing
 from swarmproof.protocols.calls.messages import Message, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_BINARY, FIN_TEXT
 from swarmproof.protocols.websocket_events import MESSAGE_TOO_BIG
 from swarmproof.users.websocket.user import WebSocketSession
@@ -36,7 +37,10 @@ class _DecodingSession(Session):
         try:
             message = self.codec.decode(data, is_text)
         except RemoteProtocolError as fault:
-            self.error = fault
+            if fault.reason == TOO_MANY_DIGITS:
+                self.finished = TOO_MANY_DIGITS
+            else:
+                self.error = fault
             return None
         if self.codec.finished and not self.finished:
             self.finished = servers_words(self.codec.finished)
@@ -81,7 +85,7 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
             if length <= 126 and size - start == (length if start == 2 else data[2] << 8 | data[3]):
                 message = self._decode(data[start:], self.codec.is_text)
                 return () if message is None else (message,)
-        messages = [message for message in super().receive_data(data) if message is not None]
+        messages = super().receive_data(data)
         self.ready = self._is_upgraded and self.codec.ready
         self._note_websocket_state()
         return messages

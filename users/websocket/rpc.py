@@ -8,8 +8,6 @@ import random
 from collections.abc import Collection
 from typing import Any, ClassVar, Final, NamedTuple, cast
 
-import orjson
-
 from swarmproof.load import options
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
@@ -23,6 +21,7 @@ from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes, error_reply
+from swarmproof.protocols.json_text import dump_json
 from swarmproof.protocols.rpc import (
     INTERNAL_ERROR,
     METHOD_NOT_FOUND,
@@ -162,7 +161,7 @@ class WebSocketRpcClient(CallClient):
             cast(RpcSession, self.connection.session).lacks_methods |= reply.error["code"] == METHOD_NOT_FOUND
             return _server_error(reply.error)
         wrong = wrong_result(name, params, reply.result)
-        return self._violation(PAYLOAD, name, orjson.dumps(params), as_bytes(answer.text), wrong)
+        return self._violation(PAYLOAD, name, dump_json(params), as_bytes(answer.text), wrong)
 
     def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
         if isinstance(answer, RpcAnswer):

@@ -29,6 +29,6 @@ def wrong_result(method: str, params: Any, result: Any) -> str:
         timestamp = result.get("timestamp") if type(result) is dict else None
         if isinstance(timestamp, bool) or not isinstance(timestamp, (int, float)):
             return "the timestamp is not a number"
-        if abs(timestamp - time.time()) > MAX_CLOCK_DIFFERENCE_S:
+        if abs(timestamp - int(time.time())) > MAX_CLOCK_DIFFERENCE_S:
             return "the timestamp is more than a day from our clock"
     return ""

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-import orjson
-
 from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
+from swarmproof.protocols.calls.codec import parse_json
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, error_reply
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 from swarmproof.protocols.rpc import Dialect, RpcReply, decode_reply, encode_reply
 from swarmproof.users.websocket.user import WebSocketSession
 
@@ -48,10 +48,13 @@ class RpcSession(WebSocketSession):
         self._dialect: Dialect = dialect
         self._seen = seen or DialectsSeen()
 
-    def read(self, payload: str | bytes) -> RpcAnswer | ErrorReply | Push:
+    def read(self, payload: str | bytes) -> RpcAnswer | ErrorReply | Push | None:
         try:
             reply = decode_reply(payload, self._dialect)
         except RemoteProtocolError as fault:
+            if fault.reason == TOO_MANY_DIGITS:
+                self.finished = TOO_MANY_DIGITS
+                return None
             return self._read_other(payload, fault)
         if type(reply) is not RpcReply:
             return RpcAnswer(None, None, RemoteProtocolError("reply is a batch nobody asked for"), payload)
@@ -68,8 +71,8 @@ class RpcSession(WebSocketSession):
 
     def _read_other(self, payload: str | bytes, fault: RemoteProtocolError) -> RpcAnswer | Push:
         try:
-            message = orjson.loads(payload)
-        except ValueError:
+            message = parse_json(as_bytes(payload))
+        except RemoteProtocolError:
             message = None
         if not isinstance(message, dict):
             return RpcAnswer(None, None, fault, payload)

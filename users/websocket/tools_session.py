@@ -7,6 +7,7 @@ from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 from swarmproof.protocols.tool_call import (
     CallResult,
     Event,
@@ -109,6 +110,9 @@ class ToolSession(WebSocketSession):
         try:
             message = decode_server_message(text)
         except RemoteProtocolError as fault:
+            if fault.reason == TOO_MANY_DIGITS:
+                self.finished = TOO_MANY_DIGITS
+                return None
             extended = self._read_extended(text, fault)
             if isinstance(extended, ToolAnswer | Push):
                 return extended

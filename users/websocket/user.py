@@ -97,14 +97,15 @@ class WebSocketSession(Session):
         return self._ws.error
 
     def read(self, payload: str | bytes) -> Any:
-        """A text (str) or binary (bytes) message as a reply with a `request_id`."""
+        """A text (str) or binary (bytes) message as a reply with a `request_id`, or None to skip it."""
         raise NotImplementedError
 
     def receive_data(self, data: bytes) -> Sequence[Any]:
         replies = []
         for event in self._receive(data):
             if isinstance(event, (Text, Binary)):
-                replies.append(self.read(event.data))
+                if (reply := self.read(event.data)) is not None:
+                    replies.append(reply)
             else:
                 self._has_chatter = True
                 if isinstance(event, Opened):

@@ -23,6 +23,7 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.load.recording.requests import Recording, ends_a_user
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
+from swarmproof.protocols.json_text import allow_long_integers
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.targets.stores.store import NotDone
@@ -38,6 +39,7 @@ class CallClient(Client):
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
+        allow_long_integers()
         self.inbox = Inbox(self)
         self.connection.on_push = self.inbox.deliver
         #: Whether the user's `check(sent, received)` examines each reply.

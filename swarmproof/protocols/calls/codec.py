@@ -7,6 +7,7 @@ import orjson
 
 from swarmproof.protocols.calls.messages import Message
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS, TooManyDigits, as_plain_json, load_as_stdlib, read_integer
 
 
 class MessageCodec:
@@ -33,12 +34,14 @@ class MessageCodec:
 
 
 def parse_json(data: bytes) -> Any:
-    """Parse JSON, including the NaN and the lone surrogates that Python and JavaScript servers send."""
+    """Parse JSON with exact integers, and the NaN and lone surrogates that Python and JavaScript servers send."""
     try:
-        return orjson.loads(data)
-    except ValueError:
+        return load_as_stdlib(data)
+    except (ValueError, RecursionError):
         try:
-            return json.loads(data.decode())
+            return json.loads(data.decode(), parse_int=read_integer)
+        except TooManyDigits:
+            raise RemoteProtocolError(TOO_MANY_DIGITS) from None
         except (ValueError, RecursionError) as error:
             raise RemoteProtocolError("the message is not JSON", str(error)) from None
 
@@ -48,4 +51,4 @@ def dump_json(value: Any) -> bytes:
     try:
         return orjson.dumps(value)
     except TypeError:
-        return json.dumps(value, separators=(",", ":")).encode()
+        return json.dumps(value, separators=(",", ":"), default=as_plain_json).encode()

@@ -6,7 +6,7 @@
 """
 
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 import msgpack
 
@@ -14,7 +14,14 @@ from swarmproof.protocols.calls.codec import MessageCodec
 from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, error_reply
 from swarmproof.protocols.errors import RemoteProtocolError
 
-_pack: Final = msgpack.Packer().pack
+
+def _refuse(value: object) -> NoReturn:
+    if isinstance(value, int):
+        raise OverflowError("MessagePack holds integers from -2**63 to 2**64 - 1; send others as text or bytes")
+    raise TypeError(f"MessagePack cannot hold a {type(value).__name__}")
+
+
+_pack: Final = msgpack.Packer(default=_refuse).pack
 
 
 class MsgpackRpcCodec(MessageCodec):

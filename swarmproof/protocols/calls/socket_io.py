@@ -17,10 +17,11 @@ import orjson
 from swarmproof.protocols.calls.codec import MessageCodec, dump_json, parse_json
 from swarmproof.protocols.calls.messages import Message, Push, Reply
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 
 _CONNECT, _DISCONNECT, _EVENT, _ACK, _CONNECT_ERROR, _BINARY_EVENT, _BINARY_ACK = range(7)
 _WITH_ATTACHMENTS: Final = {_EVENT: _BINARY_EVENT, _ACK: _BINARY_ACK}
-_HEAD: Final = re.compile(rb"4(?:[0-4]|[56](\d{1,9})-)(?:(/[^,]*),?)?(\d{1,19})?")
+_HEAD: Final = re.compile(rb"4(?:[0-4]|[56](\d{1,9})-)(?:(/[^,]*),?)?(\d+)?")
 #: Counted for each attachment, so that empty ones cannot fill the memory.
 _OVERHEAD_BYTES: Final = 64
 
@@ -76,7 +77,7 @@ class SocketIOCodec(MessageCodec):
                 int(data[1:2]),
                 int(count or 0),
                 namespace.decode(errors="replace") if namespace else "/",
-                int(ack_id) if ack_id else None,
+                _read_id(ack_id) if ack_id else None,
                 parse_json(data[head.end() :]) if head.end() < len(data) else None,
             )
             if not packet.attachments:
@@ -146,6 +147,13 @@ class SocketIOCodec(MessageCodec):
 def event_name(event: object, namespace: str, default_namespace: str) -> str:
     """Return what an event is called in the statistics, in `on_push` and in `pushes`."""
     return str(event) if namespace == default_namespace else f"{namespace} {event}"
+
+
+def _read_id(digits: bytes) -> int:
+    try:
+        return int(digits)
+    except ValueError:
+        raise RemoteProtocolError(TOO_MANY_DIGITS) from None
 
 
 def _payload(arguments: list[Any]) -> Any:
