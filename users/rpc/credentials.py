@@ -3,11 +3,16 @@
 from collections.abc import Mapping
 from typing import Any
 
+from swarmproof.core.redaction.known import remember_recent
+from swarmproof.core.redaction.messages import secrets_in_login
+
 
 def read_credentials(user: Any, attribute: str) -> dict[str, Any]:
-    """Return the dict that an attribute, property or method of the user gives. Raises TypeError."""
+    """Return the dict from an attribute, property or method of the user, and hide its secrets. Raises TypeError."""
     declared = getattr(user, attribute)
     value = declared() if callable(declared) else declared
     if value is not None and not isinstance(value, Mapping):
         raise TypeError(f"{type(user).__name__}.{attribute} must be a dict, not {type(value).__name__}")
+    for secret in secrets_in_login(value):
+        remember_recent(secret)
     return dict(value or {})

@@ -8,12 +8,15 @@ import re
 from collections.abc import Iterator, Sequence
 from contextvars import ContextVar
 from functools import lru_cache
+from itertools import islice
 from typing import Final
 from urllib.parse import quote, quote_plus, unquote
 
-from swarmproof.core.redaction.names import HIDDEN, is_distinctive, looks_random
+from swarmproof.core.redaction.names import HIDDEN, is_distinctive, is_token_in_url, looks_random
 from swarmproof.core.redaction.patterns import SEPARATOR, Span, find_secrets, hide
 from swarmproof.core.redaction.pieces import Pieces, lines_of
+from swarmproof.core.redaction.recent import RecentSecrets
+from swarmproof.core.redaction.settings import looks_generated
 
 #: Passes the supervisor's secrets to its Locust processes, which do not read the plan.
 VARIABLE: Final = "SWARMPROOF_REDACTED_VALUES"
@@ -24,6 +27,8 @@ _MAX_VALUES: Final = 10_000
 _MAX_PARTS: Final = 500
 #: Shorter values, such as `5432` and `false`, are also parts of addresses and records.
 _MIN_DECLARED_CHARS: Final = 6
+#: Each of them costs one more search through the text.
+_MAX_REPEATED: Final = 200
 _MAX_CACHED_CHARS: Final = 1_000
 # A server may repeat only the token of "Bearer TOKEN", one cookie of several, or the password of "user/password".
 _PART: Final = re.compile(r"(?:^(?i:bearer|basic|token) +|(?:^|; ?)[\w.-]+=|^[\w.@-]+[:/](?!/))([^\s;]+)")
@@ -38,6 +43,7 @@ _ALPHANUMERIC: Final = re.compile(r"[^\W_]")
 _known: dict[str, tuple[int, int]] = {}
 #: The index of a version of `_known`. It is built when first needed.
 _index: tuple[object, Pieces] = (_known, Pieces(()))
+_recent: Final = RecentSecrets()
 _spared: ContextVar[Sequence[str]] = ContextVar("spared", default=())
 
 
@@ -51,7 +57,7 @@ def redact(text: str) -> str:
 
 
 def _redact(text: str) -> str:
-    spans = [*find_secrets(text), *find_known(text)]
+    spans = find_all(text)
     return hide(text, spans) if spans else text
 
 
@@ -66,9 +72,30 @@ def redact_known(text: str) -> str:
 def redact_bytes(data: bytes) -> bytes:
     """A payload with `*` for each byte of a secret, so that offsets stay valid."""
     text, masked = data.decode("latin-1"), bytearray(data)
-    for start, end in (*find_secrets(text), *find_known(text)):
+    for start, end in find_all(text):
         masked[start:end] = b"*" * (end - start)
     return bytes(masked)
+
+
+def find_all(text: str) -> list[Span]:
+    """The secrets that their position reveals, their repetitions anywhere in the text, and the remembered ones."""
+    spans = list(find_secrets(text))
+    values = dict.fromkeys(text[start:end] for start, end in spans)
+    for value in islice(filter(_is_unmistakable, values), _MAX_REPEATED):
+        spans += _occurrences(value, text)
+    return [*spans, *find_known(text)]
+
+
+def _is_unmistakable(value: str) -> bool:
+    """A word after a secret's name, as in `token: undefined`, may mean something else in the rest of the text."""
+    return is_distinctive(value) and (looks_generated(value) or is_token_in_url(value))
+
+
+def _occurrences(value: str, text: str) -> Iterator[Span]:
+    start = 0
+    while (start := text.find(value, start)) >= 0:
+        yield start, start + len(value)
+        start += len(value)
 
 
 def find_known(text: str) -> Iterator[Span]:
@@ -78,16 +105,26 @@ def find_known(text: str) -> Iterator[Span]:
         pieces = Pieces(value for value, context in known.items() if not any(context))
         _index = known, pieces
     yield from pieces.find(text)
+    yield from _recent.find(text)
     for value, (before, after) in known.items():
         if value in text:
-            start = 0
-            while (start := text.find(value, start)) >= 0:
-                yield start + before, start + len(value) - after
-                start += len(value)
+            yield from ((start + before, end - after) for start, end in _occurrences(value, text))
 
 
 def remember_secret(value: str) -> None:
     """Hide this value wherever it appears from now on, unless it is so ordinary that it may mean something else."""
+    _add(dict.fromkeys(_forms(value), (0, 0)))
+
+
+def remember_recent(value: str) -> None:
+    """As `remember_secret`, for values without a limit to their number. Child processes do not inherit them."""
+    if not _recent.is_fresh(value) and is_distinctive(value):
+        _recent.add(_forms(value))
+        _redact_cached.cache_clear()
+
+
+def _forms(value: str) -> set[str]:
+    """Every spelling of the value and of its distinctive parts."""
     parts = {value, _REST.sub("", value.strip()), unquote(value), *value.split(SEPARATOR), *_PART.findall(value)}
     # A service may log one item, one line or one word of it.
     for item in filter(_ITEM.fullmatch, map(str.strip, value.split(","))):
@@ -95,7 +132,7 @@ def remember_secret(value: str) -> None:
     parts.update(line for line in lines_of(value) if not line.startswith("-----") and _ALPHANUMERIC.search(line))
     parts.update(filter(looks_random, [*value.split(), *filter(_ITEM.fullmatch, _DELIMITER.split(value))]))
     distinctive = sorted(filter(is_distinctive, parts), key=len, reverse=True)[:_MAX_PARTS]
-    _add({spelling: (0, 0) for one in distinctive for spelling in _spellings(one)})
+    return {spelling for one in distinctive for spelling in _spellings(one)}
 
 
 def remember_declared(value: str) -> None:
@@ -119,6 +156,7 @@ def _spellings(value: str) -> set[str]:
     raw = value.encode(errors="replace")
     in_urls = {quote(raw), quote(raw, safe=""), quote_plus(raw)}
     escaped = {_as_json(value), json.dumps(value, ensure_ascii=False)[1:-1], repr(value)[1:-1], repr(raw)[2:-1]}
+    escaped.add(_as_json(value).replace("/", "\\/"))  # as PHP writes JSON
     quoted = {value.replace("'", quote) for quote in ("\\'", "''", "'\"'\"'")}
     in_markup = {html.escape(value), html.escape(value, quote=False)}
     # An error may be quoted in another, and `redact_bytes` reads each byte as a character.
@@ -153,6 +191,7 @@ def forget() -> None:
     """Drop all remembered values."""
     global _known
     _known = {}
+    _recent.clear()
     _redact_cached.cache_clear()
 
 

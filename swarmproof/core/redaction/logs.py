@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from itertools import accumulate
 from typing import BinaryIO, Final
 
-from swarmproof.core.redaction.known import find_known
+from swarmproof.core.redaction.known import find_all
 from swarmproof.core.redaction.names import is_distinctive, is_secret, may_be_secret
-from swarmproof.core.redaction.patterns import Span, find_secrets, hide
+from swarmproof.core.redaction.patterns import Span, hide
 
 #: So much is read on each side of an excerpt, to recognize a secret that its edge cuts. A private key fits.
 MARGIN_BYTES: Final = 8 * 1024
@@ -65,7 +65,7 @@ def read_tail(log: BinaryIO, size_bytes: int, offset: int = 0) -> str:
 def _redact_part(before: str, part: str, after: str) -> str:
     text = before + part + after
     low, high = accumulate((len(before), len(part)))
-    secrets = [*find_secrets(text), *find_known(text), *_find_arguments(text)]
+    secrets = [*find_all(text), *_find_arguments(text)]
     secrets += [key.span() for key in _KEY_LINE.finditer(text)]
     lines = [line for start, end in secrets for line in _LINE.finditer(text, max(low, start), min(high, end))]
     return hide(part, [(line.start() - low, line.end() - low) for line in lines])

@@ -78,6 +78,11 @@ class Pieces:
                     yield start, end
 
 
+def has_fragment(part: str) -> bool:
+    """Whether this part of a secret is long and unusual enough to be hidden by itself."""
+    return not all(map(_are_words, _OPAQUE_RUN.findall(part)))
+
+
 def _are_words(text: str) -> bool:
     return all(_WORD.fullmatch(word) for word in re.split(r"[/=_-]", text))
 

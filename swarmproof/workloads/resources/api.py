@@ -9,6 +9,7 @@ from typing import Any, Final
 from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.data import redact_data
+from swarmproof.core.redaction.messages import remember_reply
 from swarmproof.workloads.resources.endpoint import Request
 
 #: To connect, and to wait for a response.
@@ -18,6 +19,8 @@ ABSENT: Final = (403, 404, 410)
 _MAX_QUOTED: Final = 200
 #: Of a body in a transcript.
 _MAX_SHOWN: Final = 600
+#: So much of a reply is searched for secrets, which takes some tens of milliseconds.
+_MAX_SEARCHED: Final = 128 * 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +74,14 @@ class Exchange:
     def ok(self) -> bool:
         return 200 <= self.status < 300
 
+    def remember_secrets(self) -> None:
+        """A secret that this reply names may appear without its name in a path, or in another reply."""
+        remember_reply(self.text[:_MAX_SEARCHED])
+        remember_reply(self.location)
+
     def transcript(self) -> Transcript:
         """Headers that may hold a login are left out."""
+        self.remember_secrets()
         headers = self.request.headers
         request = [self.method, self.request.url]
         request += [f"({name}: {headers[name]})" for name in ("Content-Type", "If-Match") if name in headers]
@@ -82,6 +91,7 @@ class Exchange:
 
     def __str__(self) -> str:
         """One line without secrets."""
+        self.remember_secrets()
         text = _line(self.text, _MAX_QUOTED)
         result = f"returned {self.status}" if self.status else "failed"
         return f"{self.method} {redact(self.path)} {result}" + (f": {text}" if text else "")
@@ -121,7 +131,10 @@ class Api:
             return Exchange(request, 0, type(error).__name__, call_ns=call_ns, return_ns=time.monotonic_ns())
         if response.status_code >= 500:  # some servers now close the connection without saying so
             self.session.close()
-        return Exchange.of(request, response, call_ns)
+        exchange = Exchange.of(request, response, call_ns)
+        if request.method != "GET":  # the final reads are too many; one that is quoted is searched then
+            exchange.remember_secrets()
+        return exchange
 
 
 def parsed(text: Any) -> Any:

@@ -166,7 +166,7 @@ class Locustfile:
                 "proved": (tuple(name for name in found.proof.fields if name not in found.proof.unreliable), ()),
                 "ignored": (recipe.ignored, ()),
                 "unchecked": ({self._login.shown(k): self._login.shown(v) for k, v in recipe.unchecked.items()}, {}),
-                "unsent": (recipe.unsent, {}),
+                "unsent": ({request: self._login.shown(why) for request, why in recipe.unsent.items()}, {}),
             }
         arguments = [self._argument(key, value) for key, (value, default) in given.items() if value != default]
         method = "parent" if candidate.only_parent else "resource"

@@ -279,6 +279,7 @@ class OwnSession:
             return Exchange(request, 0, type(error).__name__)
         self._unanswered = 0
         exchange = Exchange.of(request, reply, call_ns)
+        exchange.remember_secrets()
         self.times_s.append(duration_s(exchange))
         # Before anything shortens the text, and with it a secret that the server repeats.
         return replace(exchange, text=self._login.hide(exchange.text))

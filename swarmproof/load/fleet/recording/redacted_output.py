@@ -5,6 +5,7 @@ from typing import Any
 from locust import events
 
 from swarmproof.core.redaction import redact, remember, remember_process, remember_secret
+from swarmproof.core.redaction.messages import declared_secrets
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
 from swarmproof.load.locust_adapter.parsers import secret_names
@@ -35,9 +36,11 @@ def _on_init(environment: Any, **_: Any) -> None:
 
 
 def _remember_options(environment: Any, **_: Any) -> None:
-    """Remember the secrets in options and hosts, which may come from a file, the web form or the master."""
+    """Remember the secrets in logins, options and hosts, which may come from a file, the web form or the master."""
     options = getattr(environment.parsed_options, "__dict__", {})
     remember(options)
     remember({"hosts": [environment.host, *(user.host for user in environment.user_classes)]})
     for name in secret_names(_parser) if _parser else ():
         remember_secret(str(options.get(name) or ""))
+    for secret in declared_secrets(environment.user_classes):
+        remember_secret(secret)

@@ -230,6 +230,23 @@ def test_the_login_and_control_characters_reach_no_file_or_output(app, tmp_path,
     assert said.replace("\n", "").isprintable()
 
 
+def test_a_secret_that_a_later_reply_names_is_hidden_in_the_files(app, tmp_path) -> None:
+    app.description = description(FOLDERS | resource("/notes/", "/notes/{id}/"))
+    paths = []
+
+    def refuse(method, path, _):
+        if method == "POST":
+            paths.append(path)
+            return 500, {"link": f"/join/{SECRET}"} if path == paths[0] else {"secret": SECRET}
+        return None
+
+    app.intercept = refuse
+    with pytest.raises(NewFilesError):
+        new_api(app, tmp_path)
+    text = (tmp_path / "locustfile.py").read_text()
+    assert ("/join/***" in text, SECRET in text) == (True, False)
+
+
 @pytest.mark.further
 def test_the_login_is_not_sent_to_the_host_of_a_description(app, other, tmp_path) -> None:
     other.description = description(FOLDERS)
