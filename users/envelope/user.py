@@ -7,7 +7,7 @@
         def echo(self):
             self.client.echo(self.random_payload())   # id, payload and version are checked; the event is fired
 
-With `--exact-echo`, its type and timestamp must come back too.
+With `--exact-echo`, its type and timestamp must come back too. Without it, a change is only noted.
 """
 
 import time
@@ -34,6 +34,8 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.frames import MAX_FRAME_BYTES
 from swarmproof.records.measurements.violations import PAYLOAD, TIMESTAMP, TYPE
 from swarmproof.records.measurements.violations import VERSION as WRONG_VERSION
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run.load_kinds import ALTERED_ECHO
 from swarmproof.users.envelope.engine import EnvelopeEngineConnection
 from swarmproof.users.envelope.layout import layout_of
 from swarmproof.users.envelope.session import EnvelopeSession, NarrowIdSession, error_text
@@ -43,6 +45,8 @@ _LOG: Final = int(MsgType.LOG)
 _ERROR: Final = int(MsgType.ERROR)
 #: The text of an ERROR serves as its code, which records keep.
 _MAX_CODE_BYTES: Final = 120
+#: By whether the type differs, and then the timestamp. The headline has room for only one observation.
+_ALTERED: Final = (("", "timestamp"), ("type", "type and timestamp"))
 
 #: Those of an Envelope; a plain tuple, which equals it, is made in half the time.
 Fields = tuple[int, int, int, int, bytes]
@@ -134,11 +138,13 @@ class EnvelopeClient(CallClient):
             return failure
         if reply.payload != payload:
             return self._violation(PAYLOAD, name, payload, reply.payload, first_difference(payload, reply.payload))
+        timestamp_ms &= self.layout.timestamp_mask
         if not self._is_exact:
+            if altered := _ALTERED[reply.msg_type != msg_type][reply.timestamp_ms != timestamp_ms]:
+                recorder.evidence.observe(ALTERED_ECHO, altered, f"the server altered the {altered} of echoes")
             return None
         if reply.msg_type != msg_type:
             return self._violation(TYPE, name, payload, reply.payload, f"type {reply.msg_type} instead of {msg_type}")
-        timestamp_ms &= self.layout.timestamp_mask
         if reply.timestamp_ms != timestamp_ms:
             detail = f"{reply.timestamp_ms} instead of {timestamp_ms}"
             return self._violation(TIMESTAMP, name, payload, reply.payload, detail)

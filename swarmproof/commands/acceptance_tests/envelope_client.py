@@ -51,6 +51,8 @@ class ClientResult:
     frames: int
     passed: int = 0
     failures: list[tuple[str, int | None, str]] = field(default_factory=list)
+    #: The fields that differed in echoes which passed, because `exact_echo` was not set.
+    altered: set[str] = field(default_factory=set)
 
     def fail(self, name: str, frame: int | None, detail: str = "") -> None:
         self.failures.append((name, frame, detail))
@@ -173,6 +175,10 @@ class EnvelopeClient:
             self.result.fail(TIMESTAMP, frame, f"{reply.timestamp_ms} instead of {self._timestamp_ms}")
         else:
             self.result.passed += 1
+            if reply.msg_type != MsgType.ECHO:
+                self.result.altered.add("type")
+            if reply.timestamp_ms != self._timestamp_ms:
+                self.result.altered.add("timestamp")
 
     def _reply_to(self, request_id: int, frame: int, sent_s: float) -> Envelope | None:
         """The reply, or None after the failure was recorded."""

@@ -147,6 +147,8 @@ def _start_server(stack: contextlib.ExitStack, clients: int, bad_clients: int, i
 
 
 def _advice(good: list[ClientResult]) -> list[str]:
+    if altered := sorted({name for result in good for name in result.altered}):
+        return [f"the server altered the {' and '.join(altered)} of echoes; add --exact-echo if that is an error"]
     if any(result.passed for result in good):
         return []
     return [f"no frame passed; if the server's envelopes have another layout, see --codec, {LAYOUT_FLAGS}"]

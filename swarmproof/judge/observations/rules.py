@@ -314,6 +314,13 @@ RULES: Final[dict[str, Rule]] = {
     load.RESENT_REQUEST: Rule(REPLIES, "A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
     load.OTHER_PROTOCOL: Rule(TEST, "A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
     load.LATE_REPLY: Rule(REPLIES, "A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
+    load.ALTERED_ECHO: Rule(
+        REPLIES,
+        "An envelope's echo had another type or timestamp than its request",
+        NOTED,
+        tolerances=("altered",),
+        next_step="add --exact-echo if that is an error, or --tolerate altered if it is expected",
+    ),
     load.EARLY_END: Rule(
         TEST,
         "The load ended before its run time, its shape or its stages did, or a feed ran out",

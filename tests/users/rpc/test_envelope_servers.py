@@ -13,6 +13,8 @@ from swarmproof.locustfiles.envelope import Echo
 from swarmproof.protocols.envelope_layout import Layout, parse_field_bytes
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, TIMESTAMP, VERSION
+from swarmproof.records.recorder import recorder
+from swarmproof.records.run.load_kinds import ALTERED_ECHO
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
@@ -71,6 +73,22 @@ def test_the_timestamp_is_checked_on_request(engine, exact):
             run_until(user, lambda: len(server.requests) > 100)
         assert integration_test(server.port, clients=1, frames=2, exact_echo=exact) is not exact
     assert set(violations()) == {text for _, text in events.bad} == ({TIMESTAMP} if exact else set())
+
+
+@pytest.mark.parametrize("engine", [False, True])
+@pytest.mark.parametrize(("change", "field"), [({"stamp": 1}, "timestamp"), ({"type": 1}, "type"), ({}, None)])
+def test_altered_fields_are_counted_without_failing(engine, change, field):
+    with (
+        serving(changes=lambda requests: [change if len(requests) in (50, 70) else {}]) as server,
+        in_process(Echo, server.url, engine=engine) as (user, events),
+    ):
+        run_until(user, lambda: len(server.requests) > 100)
+    assert recorder.evidence.seconds_observed(ALTERED_ECHO, field).total() == (2 if change else 0)
+    assert not events.bad
+    with serving(changes=lambda _: [change]) as server:
+        lines = []
+        assert integration_test(server.port, clients=1, frames=2, say=lines.append)
+    assert ("--exact-echo" in lines[-2]) == bool(change)
 
 
 @pytest.mark.sample(1)
