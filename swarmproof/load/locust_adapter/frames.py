@@ -35,6 +35,14 @@ def is_starting_or_stopping_user() -> bool:
     return False
 
 
+def is_in_on_start(greenlet: Any) -> bool:
+    """Whether a user's waiting greenlet has not run yet, or is in the `on_start` of the user or of a task set."""
+    if greenlet.gr_frame is None:
+        return not greenlet.dead
+    code = getattr(type(greenlet.args[0]).on_start, "__code__", None)
+    return any(frame.f_code is code or frame.f_code.co_name == "on_start" for frame, _ in walk_stack(greenlet.gr_frame))
+
+
 def caught_by_locust(error: BaseException | None) -> bool:
     """Whether it has left the task. Locust calls `on_stop` while it handles the exception that stopped the user."""
     traceback = error.__traceback__ if error is not None else None

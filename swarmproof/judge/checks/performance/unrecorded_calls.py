@@ -29,7 +29,7 @@ def why_raised_calls_may_miss(samples: Samples) -> str:
         for window in samples.windows():
             count, times = window.total_of(timeouts), window.times
             if count and times.above(limit.value * 1e6).total + count > allowed * (times.total + count):
-                return Advised(f"{plural(count, 'call')} timed out without a recorded response time", _REPORT_THEM)
+                return Advised(f"{plural(count, 'call')} failed after a wait that was not recorded", _REPORT_THEM)
     return ""
 
 

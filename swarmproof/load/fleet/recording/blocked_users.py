@@ -2,7 +2,7 @@
 
 Most clients report a request when it ends, so a server that never answers leaves no sample. Once a second each user is
 inspected. It is blocked while it stays in one call of a task, reports no request and does not sleep on purpose.
-The same pass counts the users that started, ended or sleep.
+The same pass counts the users that started, left `on_start`, ended or sleep.
 """
 
 import time
@@ -15,13 +15,14 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users
-from swarmproof.load.locust_adapter.frames import calls_tasks
+from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.records.measurements.evidence import (
     BLOCKED_AFTER_S,
     USERS_ASLEEP,
     USERS_ENDED,
+    USERS_PAST_ON_START,
     USERS_QUIET,
     USERS_STARTED,
 )
@@ -57,6 +58,7 @@ class BlockedUsers:
         self._runner = runner
         self._waits: dict[Any, _Wait] = {}
         self._users = 0
+        self._starting: set[Any] = set()
         #: When this process was last seen to have a user.
         self.users_seen_ns = time.monotonic_ns()
 
@@ -80,9 +82,15 @@ class BlockedUsers:
                 if not getattr(greenlet, "is_counted", False):
                     greenlet.is_counted, self._users = True, self._users + 1
                     recorder.evidence.count_activity(USERS_STARTED, 1)
+                    self._starting.add(greenlet)
             yield
         recorder.evidence.count_activity(USERS_ENDED, self._users - stayed)
         self._users = stayed
+        for greenlet in list(self._starting):
+            if greenlet in self._starting and not is_in_on_start(greenlet):
+                self._starting.remove(greenlet)
+                recorder.evidence.count_activity(USERS_PAST_ON_START, 1)
+            yield
 
     def finish(self) -> None:
         """Record the users that were still blocked. Call it after they have been stopped."""
@@ -91,7 +99,7 @@ class BlockedUsers:
 
     def _inspect(self, greenlet: Any, user: Any) -> None:
         now_ns = self.users_seen_ns = time.monotonic_ns()
-        wait = self._waits.pop(greenlet, None)
+        wait, greenlet.blocked_task = self._waits.pop(greenlet, None), None
         # Our own clients fire no event for a success; their pace knows when the last request ended.
         ready_ns = getattr(getattr(user, "pace", None), "ready_ns", 0)
         reported_ns = max(getattr(greenlet, "reported_ns", 0), ready_ns)
@@ -112,6 +120,8 @@ class BlockedUsers:
                 inner.f_globals.get("__name__") in _SYNCHRONIZATION for inner in frames[: frames.index(frame)]
             )
             wait = _Wait(frames[-1], place, now_ns, now_ns, is_of_script)
+        else:
+            greenlet.blocked_task = wait.task  # `script_exceptions` asks whether a call that raised had waited
         wait.seen_ns = now_ns
         self._waits[greenlet] = wait
 

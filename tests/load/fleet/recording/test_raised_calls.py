@@ -16,6 +16,7 @@ from swarmproof.judge.checks import user_code
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.load.recording.raised_calls import mark_failure_reported, unreported_failure
 from swarmproof.records.measurements.evidence import CallFailure, Place
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from tests.judge.outages.test_reconnects import CALL, Session
 
@@ -172,3 +173,30 @@ def test_each_call_that_a_kill_broke_counts_once(tmp_path, reports, workers):
     )
     (limit,) = next(check for check in checks if check["name"] == "thresholds")["evidence"]["results"]
     assert (limit["holds"], limit["measured"]) == (False, pytest.approx(truth.count("F") / len(truth)))
+
+
+WAITING = """
+import gevent.event
+from locust import User, constant, task
+
+class Caller(User):
+    wait_time, calls = constant(0.1), 0
+
+    @task
+    def call(self):
+        self.calls += 1
+        if self.calls == 5:
+            gevent.event.Event().wait(3.5)
+            raise ConnectionError("no server was found in time")
+        self.environment.events.request.fire(request_type="api", name="a", response_time=2, response_length=0)
+"""
+
+
+@pytest.mark.extended
+def test_a_long_wait_before_the_error_leaves_a_time_limit_unknown(tmp_path):
+    (tmp_path / "caller.py").write_text(WAITING)
+    (tmp_path / "plan.toml").write_text(PLAN.replace('fail_ratio = "< 1%"', 'max = "< 1s"'))
+    result = run_plan(tmp_path / "plan.toml", run_time="7s", out=tmp_path / "runs", timeout=200)
+    assert result.checks["thresholds"].verdict == "unknown", result.output
+    evidence = LatencyStore.load(RunDirectory.open(result.directory)).evidence
+    assert evidence.raised_calls(TIMEOUT).total() == 4
