@@ -9,15 +9,16 @@ _BASES: Final = frozenset({"LoadTestShape", "RateShape"})
 _MAX_IMPORT_DEPTH: Final = 3
 RAMP: Final = "spawn_rate = 5  # users per second"
 WARM_UP: Final = 'warm_up = "5s"  # left out of the figures and thresholds'
+LOGIN_WAIT: Final = 'login_wait = "2m"  # faults wait for on_start, unless no user finishes it for this long'
 ENDS_BY_ITSELF: Final = "# The load ends by itself when the recovery from the last fault is decided."
 
 
 def timing_lines(locustfile: Path, *, has_fault: bool = True) -> str:
     """Return the lines for `[load]`. The file is read, not run."""
     if any(_shapes_in(locustfile, locustfile.parent, _MAX_IMPORT_DEPTH).values()):
-        return f'{WARM_UP}\n# The load shape ends the run. If it never ends, set run_time = "30s".'
+        return f'{WARM_UP}\n{LOGIN_WAIT}\n# The load shape ends the run. If it never ends, set run_time = "30s".'
     length = ENDS_BY_ITSELF if has_fault else 'run_time = "30s"  # remove it when you add a fault'
-    return f"{RAMP}\n{WARM_UP}\n{length}"
+    return f"{RAMP}\n{WARM_UP}\n{LOGIN_WAIT}\n{length}"
 
 
 def _shapes_in(file: Path, root: Path, depth: int) -> dict[str, bool]:

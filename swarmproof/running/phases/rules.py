@@ -44,6 +44,8 @@ class LoadState:
     warm_up_s: float = 0.0
     #: When users were last seen being spawned.
     spawning_s: float = 0.0
+    #: When a fault last waited for `on_start`. That wait has a limit of its own.
+    logging_in_s: float = 0.0
     has_users: bool = True
     services_away: Sequence[str] = ()
     #: By ledger, the second of its last acknowledged write.
@@ -120,7 +122,7 @@ def _for_faults(state: LoadState) -> Iterator[_Wait]:
         due_s = state.start_s + fault.due_s
         is_late = state.now_s > due_s and not faults.acting
         text = f"the injection of {fault.spec.what}{fault.spec.condition}" if is_late else ""
-        yield _Wait(text, max(due_s, free_s) + INJECTED_WITHIN_S)
+        yield _Wait(text, max(due_s, free_s, state.logging_in_s) + INJECTED_WITHIN_S)
 
 
 def _for_users(state: LoadState) -> Iterator[_Wait]:

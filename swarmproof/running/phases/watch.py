@@ -16,7 +16,9 @@ from swarmproof.records.run.phases import CurrentPhase, Ending
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.running.phases.logins import LoginWait
 from swarmproof.running.phases.rules import HOW_LONG, LoadState, decide
+from swarmproof.running.phases.slow_start import SlowStart
 from swarmproof.running.request import HarnessFailed
 from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.running.supervisor import Supervisor
@@ -53,6 +55,17 @@ class PhaseWatch:
             self._tail = LatencyTail(run, start_ns)
             supervisor.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
         supervisor.load_can_wait = self._tail is not None and not self._runs_until_stop
+        self._logins = LoginWait(planned.login_wait or 0.0, supervisor.say)
+        self._slow_start = SlowStart(supervisor.request_counts)
+        self._logging_in_s = 0.0
+
+    def why_faults_wait(self) -> str:
+        """Return why the load is not ready for a scheduled fault, or "". The fault engine's threads call it."""
+        progress, can_wait = self._supervisor.progress, self._supervisor.load_can_wait
+        if reason := self._logins.why_faults_wait(progress, awaits_ramp=can_wait, length_s=self.length_s):
+            self._logging_in_s = time.monotonic()
+            return reason
+        return self._slow_start.why_faults_wait() if can_wait else ""
 
     @property
     def has_ended_load(self) -> bool:
@@ -72,6 +85,7 @@ class PhaseWatch:
         self._state = replace(
             self._state,
             spawning_s=now_s if supervisor.progress.get("state") == "spawning" else self._state.spawning_s,
+            logging_in_s=self._logging_in_s,
             has_users=bool(supervisor.progress.get("users")),
             services_away=supervisor.service_watch.coming_back(),
             last_writes=tail.store.evidence.last_writes,

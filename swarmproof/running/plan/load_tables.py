@@ -128,6 +128,8 @@ class LoadTable(BaseModel):
     """Duration of the load. Without it, a run with faults [ends by itself](faults.md#phases-of-a-run)."""
     warm_up: Duration | None = None
     """The start of the load that the baseline, figures and thresholds leave out. Faults' times include it."""
+    login_wait: Duration | None = None
+    """Faults [wait for `on_start`](faults.md#phases-of-a-run), unless no user finishes it for this long."""
     workers: int = Field(0, ge=0, le=256)
     """Locust worker processes; 0 is one process for everything."""
     kubernetes: KubernetesTable | None = None

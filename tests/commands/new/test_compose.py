@@ -106,5 +106,5 @@ def test_http_is_not_aimed_at_a_broker(image, other, host):
 
 def test_the_plan_has_a_ramp_and_a_warm_up_but_no_run_time_or_limit(model):
     commands.plan()
-    assert written()["load"].keys() == {"locustfile", "host", "users", "spawn_rate", "warm_up"}
+    assert written()["load"].keys() == {"locustfile", "host", "users", "spawn_rate", "warm_up", "login_wait"}
     assert written()["thresholds"] == {}

@@ -78,7 +78,7 @@ def route(*rules: dict) -> dict:
 def test_the_plan_has_a_ramp_and_a_warm_up_but_no_run_time_or_limit() -> None:
     write({"k8s/app.json": app("web")})
     plan = generated()
-    assert plan["load"].keys() == {"locustfile", "host", "users", "spawn_rate", "warm_up"}
+    assert plan["load"].keys() == {"locustfile", "host", "users", "spawn_rate", "warm_up", "login_wait"}
     assert plan["thresholds"] == {}
 
 

@@ -23,7 +23,7 @@ from swarmproof.commands.new.api.session import Login
 from swarmproof.commands.new.api.skips import Skip
 from swarmproof.commands.new.plan import LIMITS, USUAL_LOCUSTFILE
 from swarmproof.commands.new.protocol import MAX_NAME_CHARS, load_template
-from swarmproof.commands.new.run_time import ENDS_BY_ITSELF, RAMP, WARM_UP
+from swarmproof.commands.new.run_time import ENDS_BY_ITSELF, LOGIN_WAIT, RAMP, WARM_UP
 from swarmproof.running.plan.for_locustfile import toml_text
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
@@ -76,7 +76,9 @@ def plan_text(origin: str, target: Mapping[str, Any] | None, pace: Pace) -> str:
         locustfile=USUAL_LOCUSTFILE,
         host="" if target else f"host = {toml_text(origin)}\n",
         users=pace.users if pace.users > 1 else "1  # the application refused writes that overlapped",
-        timing="\n".join([RAMP, WARM_UP, f'run_time = "{pace.run_time_s}s"' if pace.run_time_s else ENDS_BY_ITSELF]),
+        timing="\n".join(
+            [RAMP, WARM_UP, LOGIN_WAIT, f'run_time = "{pace.run_time_s}s"' if pace.run_time_s else ENDS_BY_ITSELF]
+        ),
         fault=_FAULT.format(at_s=pace.fault_at_s, restart_after_s=RESTART_AFTER_S) if target else "",
         limits=LIMITS[bool(target)],
     )

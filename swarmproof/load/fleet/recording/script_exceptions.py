@@ -63,7 +63,7 @@ def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, 
     follows_failure = has_loss and (loss_of(greenlet) or 0) > getattr(greenlet, "raised_ns", 0)
     greenlet.raised_ns = now_ns
     failure = unreported_failure(exception, follows_failure=follows_failure)
-    frames = (frame for frame, _ in traceback.walk_tb(exception.__traceback__))
+    frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
     if failure is CallFailure.CONNECTION and getattr(greenlet, "blocked_task", None) in frames:
         failure = CallFailure.TIMEOUT  # a library that keeps its own deadline raises no TimeoutError
     if failure in BROKEN_CALLS:

@@ -70,7 +70,7 @@ def test_the_plan_has_a_ramp_and_a_warm_up_but_no_limit(app, tmp_path) -> None:
     app.description = description(FOLDERS)
     new_api(app, tmp_path)
     plan = tomllib.loads((tmp_path / "plan.toml").read_text())
-    assert ({"spawn_rate", "warm_up"} <= plan["load"].keys(), plan["thresholds"]) == (True, {})
+    assert ({"spawn_rate", "warm_up", "login_wait"} <= plan["load"].keys(), plan["thresholds"]) == (True, {})
 
 
 @pytest.mark.exhaustive_except("POST-1", "PATCH-10")
