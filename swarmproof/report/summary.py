@@ -210,6 +210,14 @@ class _Writer:
         return self._qualified(RECOVERY, measured or passed)
 
     def _limits(self) -> str:
+        load, text = self._contents.info.load, self._limit_results()
+        if not (load.aborted and load.end_ns):
+            return text
+        planned_s = min(filter(None, (load.run_time_s, load.stages_s)), default=None)
+        of = f" of {planned_s:g} s" if planned_s else ""
+        return f"{text}; the run was aborted after {self._contents.elapsed_s(load.end_ns):.0f} s{of}"
+
+    def _limit_results(self) -> str:
         results, problem = self._stored.check("thresholds").limits.results, self._problem(LIMITS)
         if not problem:
             if not results:

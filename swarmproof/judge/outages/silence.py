@@ -106,7 +106,8 @@ class Demand:
 
     def was_late(self, first_s: float, last_s: float) -> bool:
         """Whether the load generator itself stood still for much of this period."""
-        is_long = (self._load.hub_lag_max_s or 0) >= (last_s - first_s - 1) / 2
+        lag_s = max(self._load.hub_lag_max_s or 0, self._load.unmeasured_lag_max_s or 0)
+        is_long = lag_s >= (last_s - first_s - 1) / 2
         return is_long and any(int(first_s) <= second <= last_s + 1 for second in self._load.lagged_seconds)
 
     def reports_failures(self, name: str) -> bool:

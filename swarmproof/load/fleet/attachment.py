@@ -25,6 +25,7 @@ from swarmproof.load.fleet.conclusion.summary import stream_of
 from swarmproof.load.fleet.load_control import busy_poll
 from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_greenlet
 from swarmproof.load.fleet.load_control.pauses import prepare_worker
+from swarmproof.load.fleet.load_control.worker_stop import WorkerStop
 from swarmproof.load.fleet.monitoring.metrics import add_options as add_metrics_options
 from swarmproof.load.fleet.processes.master import Commander
 from swarmproof.load.fleet.processes.worker import Worker
@@ -86,6 +87,9 @@ def _on_init(environment: Any, **_: Any) -> None:
     if needs_records(environment):
         extension.observe_users()
     extension.listen()
+    if extension.loading:
+        extension.loading.period.listen(environment.events)
+    WorkerStop(environment)
     name_limit.NameLimit(environment)
     if isinstance(extension, Commander):
         extend_html_report(extension.html_sections)

@@ -42,6 +42,7 @@ from swarmproof.records.measurements.latency_recorder import (
     joined,
     warm_up,
 )
+from swarmproof.records.measurements.listener_requests import ListenerRequests
 from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.measurements.quick_failures import QuickFailures
 from swarmproof.records.measurements.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
@@ -159,6 +160,8 @@ class LatencyStore:
         self.evidence = Evidence()
         #: The series that are not requests. No other method counts them.
         self.metrics = MetricStore()
+        #: No other method counts these either.
+        self.listeners = ListenerRequests()
 
     @classmethod
     def load(
@@ -203,6 +206,8 @@ class LatencyStore:
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
         self.evidence.add(delta.get("evidence", {}), shift_s)
         self.metrics.add(delta.get("metrics", {}), shift_s)
+        for name, outcome, count in delta.get("listeners", ()):
+            self.listeners.add(redact(name), outcome, count)
         if self._name_limit is None and "names" in delta:  # runs of earlier releases keep all their names
             limit, protected = delta["names"]
             self._name_limit = RequestNames(FLEET_FACTOR * int(limit), protected)
@@ -234,14 +239,15 @@ class LatencyStore:
                 self._add_waits(self._row_of(operation), int(second) + shift_s, *waits)
         if self._measured is not None and not delta.get("warm_up"):
             self._measured._name_limit = self._name_limit  # the same rows in both
-            self.measured().add({**delta, "evidence": {}})
+            self.measured().add({**delta, "evidence": {}, "listeners": ()})
 
     def end_warm_up(self, at_ns: int) -> None:
         """Start `measured`, which gets every further delta that is not marked as warm-up."""
         self._measured = LatencyStore(self._clock, at_ns)
+        self._measured.listeners = self.listeners
 
     def measured(self) -> "LatencyStore":
-        """The run without the warm-up of --reset-stats: for figures and thresholds, never for correctness."""
+        """The measured period, which leaves out the warm-up: for figures and thresholds, never for correctness."""
         if self._measured is None:
             return self
         self._measured.end_ns, self._measured.evidence = self.end_ns, self.evidence

@@ -17,6 +17,7 @@ from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Bursts, Ending, GrowingBurst
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, Ints, merge
+from swarmproof.records.measurements.listener_requests import ListenerRequests
 from swarmproof.records.storage.appending import Appender
 
 OK = 0
@@ -48,6 +49,7 @@ _TAKEN_WITHIN = 10
 #: stopped; "evidence": see `swarmproof.records.measurements.evidence`; "names": [limit, protected] of `RequestNames`;
 #: "metrics": see `MetricRecorder.take`; "untimed": operation -> second -> how many of its successes had no time;
 #: "bursts": operation -> second -> see `Bursts.pack`.
+#: "listeners": see `ListenerRequests.take`.
 Delta = dict[str, Any]
 
 
@@ -63,9 +65,16 @@ class LatencyRecorder:
         self.newest: tuple[str, int] | None = None
         #: When users are told to stop their waiting is over (ns); None while they are not.
         self.stopped_ns: int | None = None
+        #: While the listeners of `test_start` or `test_stop` run, requests sent from then on go to `listeners`.
+        self.listeners_since_ns: int | None = None
+        self.listeners = ListenerRequests()
 
     def record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int = OK) -> None:
         """One ended operation; times are ``time.monotonic_ns()``."""
+        if self.listeners_since_ns is not None and self._is_of_listener(call_ns):
+            self.newest = (operation, return_ns - intended_ns)
+            self.listeners.add(operation, OK if outcome == NO_RESPONSE else outcome)
+            return
         seconds = self._seconds.get(operation)
         if seconds is None:
             seconds = self._seconds[operation] = {}
@@ -98,20 +107,34 @@ class LatencyRecorder:
         """One whose user is stopped now, while it waits."""
         self.record(operation, intended_ns, call_ns, now_ns, CANCELLED)
         until_ns = now_ns if self.stopped_ns is None else min(now_ns, self.stopped_ns)
-        if until_ns > intended_ns:
+        if until_ns > intended_ns and not self._is_of_listener(call_ns):
             waits = self._waits.setdefault(operation, {}).setdefault(now_ns // NS_PER_S, Waits())
             waits.response.add((until_ns - intended_ns) // NS_PER_US)
             waits.service.add((until_ns - min(call_ns, until_ns)) // NS_PER_US)
 
     def fail_afterwards(self, operation: str, return_ns: int, now_ns: int) -> None:
         """Correct a success recorded at `return_ns`, perhaps in an earlier delta: it failed now. Its time stays."""
+        if self._is_of_listener(return_ns) and operation in self.listeners.names:
+            self.listeners.add(operation, OK, -1)
+            self.listeners.add(operation, FAILED)
+            return
         second = self._second(operation, return_ns // NS_PER_S)
         second.outcomes[OK] -= 1
         second.bursts.add(Ending.WITHDRAWN, return_ns, return_ns)
-        self.record_untimed(operation, now_ns, FAILED)
+        self._add_untimed(operation, now_ns, FAILED)
 
     def record_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
         """One that ended, nobody knows how long after it began."""
+        if self._is_of_listener(return_ns):
+            self.record(operation, return_ns, return_ns, return_ns, outcome)
+            self.newest = None
+        else:
+            self._add_untimed(operation, return_ns, outcome)
+
+    def _is_of_listener(self, call_ns: int) -> bool:
+        return self.listeners_since_ns is not None and call_ns >= self.listeners_since_ns
+
+    def _add_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
         second = self._second(operation, return_ns // NS_PER_S)
         second.bursts.add(_ENDINGS[outcome] if outcome else Ending.UNTIMED, return_ns, return_ns)
         second.outcomes[OK if outcome == NO_RESPONSE else outcome] += 1
@@ -133,7 +156,15 @@ class LatencyRecorder:
         self, operation: str, intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
     ) -> Iterator[None]:
         """The same in parts, between which the caller may do something else; recorded at the end, all at once."""
+        of_listeners = 0
+        if self.listeners_since_ns is not None:
+            is_load = call_ns < self.listeners_since_ns
+            of_listeners = int((~is_load if counts is None else counts[~is_load]).sum())
+            intended_ns, call_ns, return_ns = intended_ns[is_load], call_ns[is_load], return_ns[is_load]
+            counts = None if counts is None else counts[is_load]
         found = yield from _seconds_of(intended_ns, call_ns, return_ns, counts)
+        if of_listeners:
+            self.listeners.add(operation, OK, of_listeners)
         if not found:
             return
         for number, count, response, service, times in found:
@@ -157,6 +188,8 @@ class LatencyRecorder:
         span, self._span = self._span, None
         self._seconds = {}
         delta: Delta = {"clock": read_clock(), "operations": operations, "span": span, "bursts": bursts}
+        if of_listeners := self.listeners.take():
+            delta["listeners"] = of_listeners
         if self._untimed:
             delta["untimed"] = {operation: dict(seconds) for operation, seconds in self._untimed.items()}
             self._untimed = {}
@@ -229,7 +262,7 @@ class LatencyLog:
         self._process = process
 
     def append(self, delta: Delta) -> None:
-        if delta["operations"] or "evidence" in delta or "metrics" in delta:
+        if delta["operations"] or "evidence" in delta or "metrics" in delta or "listeners" in delta:
             self._file.write(msgpack.packb(delta))
 
     def close(self) -> None:

@@ -6,6 +6,7 @@ Times that end in `_ns` are of the monotonic clock; `start_time` and `end_time` 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.storage.json_record import EMPTY, NULL, JsonRecord
 
 _GENERATOR_FIGURES: Final = (
@@ -159,6 +160,8 @@ class LoadInfo(JsonRecord):
     # The generator's health. `hub_lag`: how late its event loop woke up. `unread`: how long replies waited for it.
     hub_lag_p99_s: float | None = None
     hub_lag_max_s: float | None = None
+    #: The longest lag before the measured period, which the other figures leave out.
+    unmeasured_lag_max_s: float | None = None
     unread_p99_s: float | None = None
     unread_max_s: float | None = None
     generator_cpu_share: float | None = None
@@ -188,6 +191,12 @@ class LoadInfo(JsonRecord):
     def is_open(self) -> bool:
         """Whether requests arrived on a schedule instead of following the previous reply."""
         return bool(self.rate or self.due)
+
+    @property
+    def measured_lagged_seconds(self) -> list[int]:
+        """Those of `lagged_seconds` that reach into the measured period."""
+        begin_ns = self.warm_up_end_ns or self.start_ns or 0
+        return [second for second in self.lagged_seconds if second >= begin_ns // NS_PER_S]
 
     def generator_figures(self) -> dict[str, Any]:
         """Return the stored figures that show whether the generator kept up, as evidence for the verdict."""

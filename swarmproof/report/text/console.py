@@ -8,6 +8,7 @@ from rich.console import Console
 from rich.text import Text
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.listing import name_some
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.contents import Contents, read_contents
@@ -69,6 +70,8 @@ def _writable(text: str, encoding: str) -> str:
 def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
     """The tables, the details if they are wanted, and the summary."""
     requests = console_table(contents.latency) + _warm_up_lines(contents)
+    if requests and (names := contents.latency.listeners.names):
+        requests.append(f"not counted: the requests of test_start and test_stop ({name_some(sorted(names), 2)})")
     lines: list[Line] = []
     for table in filter(None, [metric_lines(contents.latency.metrics) if with_metrics else [], requests]):
         lines += [("bold", table[0]), *(("", text) for text in table[1:]), ("", "")]

@@ -54,7 +54,7 @@ def _worst(max_s: float | None) -> str:
 
 def busy_seconds_text(load: LoadInfo) -> str:
     """Name the seconds in which the generator was later than the inaccuracy of timers explains."""
-    lagged, start_ns = load.lagged_seconds, load.start_ns
+    lagged, start_ns = load.measured_lagged_seconds, load.start_ns
     if not lagged:
         return ""
     which = ""

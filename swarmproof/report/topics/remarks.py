@@ -66,7 +66,7 @@ def dead_users(contents: Contents) -> str:
 def was_often_overloaded(contents: Contents) -> bool:
     """Whether the generator was."""
     span = contents.latency.span()
-    return len(contents.info.load.lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s))
+    return len(contents.info.load.measured_lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s))
 
 
 def _by_kind(findings: Sequence[Finding]) -> list[str]:

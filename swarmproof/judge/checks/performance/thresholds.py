@@ -184,8 +184,10 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
 
 
 def _who_measures(store: LatencyStore, limit: Limit) -> str:
-    """Say that Locust's clients lack the built-in metric that the limit names, if they sent requests."""
+    """Say that the limit names a request of a listener, or a built-in metric that Locust's clients lack."""
     name = names.bare_name(limit.operation or "")
+    if any(f" {request}".endswith(f" {name}") for request in store.listeners.names):
+        return " (thresholds leave out the requests of test_start and test_stop)"
     is_lacking = store.evidence.heard and (name in ("connect", "tls") or name.startswith("first byte "))
     return " (Locust's own clients do not record it; use swarmproof's FastHttpUser)" if is_lacking else ""
 

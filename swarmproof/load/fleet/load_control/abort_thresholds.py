@@ -1,9 +1,10 @@
 """Thresholds that abort a run. They need a full window of reported seconds, so one early request cannot abort it."""
 
+import math
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from swarmproof.judge.checks.performance.limits import Limit, stored_limits
+from swarmproof.judge.checks.performance.limits import TOTALS, Limit, stored_limits
 from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.records.measurements.latency import LatencyStore
@@ -15,11 +16,28 @@ LEAST_S: Final = 5
 WORKERS_LAG_S: Final = 4
 
 
+class Level(NamedTuple):
+    """A constant load, in arrivals per second or in users."""
+
+    height: float
+    #: Whether it may be only a step on the way up. The future of a load shape is not known.
+    may_rise: bool = False
+
+
 class Watch:
     """Checks those thresholds in `facts`, the content of run.json, that abort the run when they are missed."""
 
     def __init__(self, facts: dict[str, Any]) -> None:
         self.limits = [limit for limit in valid_limits(facts) if limit.aborts]
+        self._level: Level | None = Level(0)
+        self._level_since_s = 0
+        #: The lowest level at which each limit has been met.
+        self._met_at: dict[Limit, float] = {}
+
+    def note_level(self, level: Level | None, now_ns: int) -> None:
+        """Note the current load, once a second; None during a ramp. Without any call, the load counts as constant."""
+        if level != self._level:
+            self._level, self._level_since_s = level, round(now_ns / 1e9)
 
     def missed(self, store: LatencyStore, now_ns: int, start_ns: int, *, has_workers: bool) -> str:
         """Describe the first missed threshold and its measured value, or return "". Times are monotonic."""
@@ -29,11 +47,27 @@ class Watch:
             window_s = limit.window_s or LEAST_S
             if end_s - first_s < window_s:
                 continue
+            needs_load = limit.metric in ("rate", *TOTALS) and not limit.is_upper
+            if needs_load and not self._is_missed_at_level(store, limit, first_s, end_s):
+                continue
             start_s = first_s if limit.window_s is None else end_s - window_s
             measured = measure(store, limit, [(start_s, end_s)])
             if measured is not None and not limit.holds(measured):
                 return limit.show(measured, store)
         return ""
+
+    def _is_missed_at_level(self, store: LatencyStore, limit: Limit, first_s: int, end_s: int) -> bool:
+        """Whether a lower limit on throughput is missed since the last ramp, at a load that should meet it."""
+        level, start_s = self._level, max(first_s, self._level_since_s)
+        if level is None or end_s - start_s < max(limit.window_s or LEAST_S, LEAST_S if level.may_rise else 0):
+            return False
+        measured = measure(store, limit, [(end_s - limit.window_s if limit.window_s else start_s, end_s)])
+        met_at = self._met_at.get(limit, math.inf)
+        if measured is not None and limit.holds(measured):
+            self._met_at[limit] = min(met_at, level.height)
+            return False
+        # A higher step can still raise the rate of the whole run, but not that of its worst window.
+        return bool(limit.window_s) or not level.may_rise or level.height >= met_at
 
 
 def valid_limits(facts: dict[str, Any]) -> Iterator[Limit]:

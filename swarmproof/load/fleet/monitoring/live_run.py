@@ -144,7 +144,8 @@ class Live:
         if not (self.run and (reset_ns := getattr(self._extension, "reset_ns", 0))):
             return ""
         after_s = max(0.0, self.elapsed_s(reset_ns))
-        return f"the percentiles cover the whole test; Locust's statistics were reset after {after_s:.1f} s"
+        period = "whole test" if self.store.measured() is self.store else "test after its warm-up"
+        return f"the percentiles cover the {period}; Locust's statistics were reset after {after_s:.1f} s"
 
     @property
     def has_workers(self) -> bool:
@@ -184,12 +185,12 @@ class Live:
 
     def summaries(self) -> list[tuple[str, Summary]]:
         """Return ("response" or "service", summary) for each operation, and for the total of several."""
-        store = self.store
+        store = self.store.measured()
         return [(kind, store.summary(name, kind)) for name in names_with_total(store) for kind in (RESPONSE, SERVICE)]
 
     def total(self) -> Summary:
-        """Return the summary of all response times so far."""
-        return self.store.summary()
+        """Return the summary of the measured period so far."""
+        return self.store.measured().summary()
 
     def failures(self) -> list[Failure]:
         """Return the failures so far with their reasons, the most frequent first."""

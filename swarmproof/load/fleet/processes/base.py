@@ -219,12 +219,9 @@ class RunExtension:
         self.environment.stats.reset_all()  # as Locust does for --reset-stats
 
     def end_warm_up(self) -> None:
-        """Its records are marked but kept, because the correctness checks need them."""
         self._write_metrics()
-        if self.loading and recorder.warming_up:
-            recorder.gather()
-            self.loading.flush()
-            recorder.warming_up = False
+        if self.loading:
+            self.loading.period.end_warm_up()
 
     def _tick_forever(self) -> None:
         now = time.monotonic()

@@ -25,6 +25,7 @@ from swarmproof.load.fleet.distributed.record_transfer import HELLO, USERS_START
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch
 from swarmproof.load.fleet.load_control.planned_times import WARM, PlannedTimes, warm_up_s
+from swarmproof.load.fleet.load_control.ramps import level_of
 from swarmproof.load.fleet.load_control.rate_scope import rate_scope
 from swarmproof.load.fleet.monitoring.metrics import MetricsServer
 from swarmproof.load.fleet.monitoring.metrics import serve as serve_metrics
@@ -276,11 +277,15 @@ class Commander(RunExtension):
         self.store.add(delta)
 
     def _abort_if_missed(self) -> None:
+        if not self._watch.limits or self._ending.stopping_ns:
+            return
+        now_ns = time.monotonic_ns()
+        self._watch.note_level(level_of(self.environment, self.offered.rate, now_ns), now_ns)
         if self._ending.aborted or self._is_warming_up:
             return
         store = self.store.measured()
         begin_ns = store.start_ns or self.start_ns
-        missed = self._watch.missed(store, time.monotonic_ns(), begin_ns, has_workers=self.is_master)
+        missed = self._watch.missed(store, now_ns, begin_ns, has_workers=self.is_master)
         if missed:
             self._ending.aborted = missed
             logger.error("aborting the run because %s", missed)

@@ -21,6 +21,8 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import LoadInfo
 
 PROBE_EVERY_S = 0.05
+_PROBE_EVERY_NS = int(PROBE_EVERY_S * NS_PER_S)
+_TIMER_RESOLUTION_S = 0.001
 
 #: A process that uses more than this share of one core can no longer send requests on time.
 CPU_SHARE_LIMIT = 0.9
@@ -44,36 +46,57 @@ class HealthProbe:
         self._lagged: set[int] = set()
         self._background = Group()
         self._cpu_s = self._wall_s = self._throttled_s = 0.0
+        self._due_ns = 0
+        self._begins_period = False
+        self._earlier_lag_us = 0
+        #: What `take` has yet to return, once the measured period has ended.
+        self._final: dict[str, Any] | None = None
         # In any other container, the limit may be that of the server too.
         self._read_throttled_s: Callable[[], float] = throttled_s if POD_VARIABLE in os.environ else float
 
     def start(self) -> None:
         self.stop()
-        self._lateness = GrowingHistogram()
-        self._lagged = set()
-        recorder.take_unread()
-        self._cpu_s, self._wall_s = self._busy_s(), time.monotonic()
-        self._throttled_s = self._read_throttled_s()
+        self._lagged, self._final, self._earlier_lag_us = set(), None, 0
+        self._reset()
         self._background.spawn(self._probe)
 
     def stop(self) -> None:
         self._background.kill()
 
+    def begin_period(self) -> None:
+        """Withdraw the measurements so far. When and how long the process lagged is kept, to explain silences."""
+        if self._background and self._final is None:
+            self._note_lateness()
+            self._earlier_lag_us = max(self._earlier_lag_us, Histogram.unpack(self._lateness.pack()).max_us)
+            self._begins_period = True
+            self._reset()
+
+    def end_period(self) -> None:
+        """Ignore everything from now on."""
+        if self._background and self._final is None:
+            self._note_lateness()
+            self._final = self.take()
+
+    def _reset(self) -> None:
+        self._lateness = GrowingHistogram()
+        recorder.take_unread()
+        self._cpu_s, self._wall_s = self._busy_s(), time.monotonic()
+        self._throttled_s = self._read_throttled_s()
+        self._due_ns = time.monotonic_ns() + _PROBE_EVERY_NS
+
     def _probe(self) -> None:
-        period_ns = int(PROBE_EVERY_S * NS_PER_S)
-        due_ns = time.monotonic_ns()
         while True:
-            due_ns += period_ns
-            gevent.sleep(max(0.0, (due_ns - time.monotonic_ns()) / NS_PER_S))
-            late_ns = time.monotonic_ns() - due_ns
-            self._lateness.add(late_ns // NS_PER_US)
-            if late_ns > LAGGED_S * NS_PER_S:
-                self._lagged.update(range(due_ns // NS_PER_S, (due_ns + late_ns) // NS_PER_S + 1))
-            if late_ns > period_ns:  # also record the wake-ups that were skipped, each with its own delay
-                missed = late_ns // period_ns
-                for turn in range(1, missed + 1):
-                    self._lateness.add((late_ns - turn * period_ns) // NS_PER_US)
-                due_ns += missed * period_ns
+            gevent.sleep(max(_TIMER_RESOLUTION_S, (self._due_ns - time.monotonic_ns()) / NS_PER_S))
+            self._note_lateness()
+
+    def _note_lateness(self) -> None:
+        """Record every wake-up that is due, including the skipped ones, each with its delay."""
+        now_ns = time.monotonic_ns()
+        if now_ns - self._due_ns > LAGGED_S * NS_PER_S:
+            self._lagged.update(range(self._due_ns // NS_PER_S, now_ns // NS_PER_S + 1))
+        while self._due_ns <= now_ns + _TIMER_RESOLUTION_S * NS_PER_S:
+            self._lateness.add(max(0, now_ns - self._due_ns) // NS_PER_US)
+            self._due_ns += _PROBE_EVERY_NS
 
     def _busy_s(self) -> float:
         return time.process_time() - self._idle_cpu_ns() / NS_PER_S
@@ -83,8 +106,13 @@ class HealthProbe:
 
         `lag` and `unread` are packed histograms, in microseconds, of event loop lag and of how long replies waited in
         the kernel. `cpu_share` is the share of one core used over `period_s`. `lagged` lists monotonic seconds.
-        `throttled_s` is how long its pod's CPU limit stopped it.
+        `throttled_s` is how long its pod's CPU limit stopped it. `begins_period` withdraws the earlier results.
+        After the last result of a measured period, it is empty.
         """
+        if self._final is not None:
+            final, self._final = self._final, {}
+            return final
+        begins_period, self._begins_period = self._begins_period, False
         cpu_s, wall_s = self._busy_s(), time.monotonic()
         period_s = max(1e-9, wall_s - self._wall_s)
         share = (cpu_s - self._cpu_s) / period_s
@@ -100,6 +128,8 @@ class HealthProbe:
             "lagged": lagged,
             "throttled_s": min(period_s, self._throttled_s - throttled_before_s),
             "clock": read_clock(),
+            "begins_period": begins_period,
+            "earlier_lag_us": self._earlier_lag_us,
         }
 
 
@@ -113,9 +143,17 @@ class Health:
         self._unread: dict[str, Histogram] = {}
         self._cpu: dict[str, tuple[float, float]] = {}  # CPU seconds and elapsed seconds
         self._throttled_s: dict[str, float] = {}
+        self._earlier_lag_us = 0
 
     def add(self, process: str, taken: dict[str, Any]) -> None:
         """Add a result of `HealthProbe.take`. Raises ValueError or KeyError if it is malformed."""
+        if not taken:
+            return
+        if taken.get("begins_period"):
+            withdrawn_us = self._lag.get(process, Histogram()).max_us
+            self._earlier_lag_us = max(self._earlier_lag_us, withdrawn_us, int(taken["earlier_lag_us"]))
+            for figures in (self._lag, self._unread, self._cpu, self._throttled_s):
+                figures.pop(process, None)
         lag, unread = Histogram.unpack(taken["lag"]), Histogram.unpack(taken["unread"])
         self._lag[process] = merge([self._lag.get(process, Histogram()), lag])
         self._unread[process] = merge([self._unread.get(process, Histogram()), unread])
@@ -159,6 +197,7 @@ class Health:
         return LoadInfo(
             hub_lag_p99_s=round(self.lag_p99_s(), 6),
             hub_lag_max_s=round(self.lag_max_s(), 6),
+            unmeasured_lag_max_s=self._earlier_lag_us / 1e6 or None,
             unread_p99_s=round(self.unread_p99_s(), 6) if self.knows_unread else None,
             unread_max_s=round(self.unread_max_s(), 6) if self.knows_unread else None,
             generator_cpu_share=round(self.cpu_share(), 3),

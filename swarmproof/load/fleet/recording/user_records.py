@@ -9,6 +9,7 @@ from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
 from swarmproof.load.fleet.recording.destinations import Destinations
 from swarmproof.load.fleet.recording.generator_health import HealthProbe
 from swarmproof.load.fleet.recording.littles_law import LittlesLaw, lanes_of
+from swarmproof.load.fleet.recording.measured_period import MeasuredPeriod
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import Delta
@@ -29,6 +30,7 @@ class Loading:
         self._add = add
         self.busy_poll = BusyPoll(environment)
         self.probe = HealthProbe(self.busy_poll.idle_ns)
+        self.period = MeasuredPeriod(self.probe, self.flush)
         self.little = LittlesLaw()
         self._written: list[Delta] = []  # in the files, but not yet passed to `add`
         self._stopping_ns = 0

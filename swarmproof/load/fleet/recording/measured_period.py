@@ -1,0 +1,54 @@
+"""The measured period of a process that runs users. Tables, thresholds, `abort` and the generator's health cover it.
+
+    test_start listeners | warm-up | measured period | test_stop listeners
+
+The records of the warm-up are marked but kept, because the correctness checks need them. The listeners' requests are
+not load, and are only counted.
+"""
+
+import time
+from collections.abc import Callable
+from typing import Any
+
+from swarmproof.load.fleet.recording.generator_health import HealthProbe
+from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
+from swarmproof.records.recorder import recorder
+
+
+class MeasuredPeriod:
+    """Switches the recorder and the health probe at the same moments. `flush` writes the records so far."""
+
+    def __init__(self, probe: HealthProbe, flush: Callable[[], None]) -> None:
+        self._probe, self._flush = probe, flush
+
+    def listen(self, events: Any) -> None:
+        """Enclose the script's listeners, whenever it adds them. Call it after `RunTimer.install`."""
+        prepend_listener(events.test_start, self._before_test_start)
+        after_listeners(events.test_start, self._after_test_start)
+        prepend_listener(events.test_stop, self._before_test_stop)
+        after_listeners(events.test_stop, self._leave_listeners)
+
+    def end_warm_up(self) -> None:
+        if recorder.warming_up:
+            recorder.gather()
+            self._flush()
+            recorder.warming_up = False
+            self._probe.begin_period()
+
+    def _before_test_start(self, **_: Any) -> None:
+        recorder.latency.listeners.clear()
+        recorder.latency.listeners_since_ns = 0
+
+    def _after_test_start(self, **_: Any) -> None:
+        self._leave_listeners()
+        self._probe.begin_period()
+
+    def _before_test_stop(self, **_: Any) -> None:
+        """A request that a user's greenlet has already sent still counts, however late it ends."""
+        if recorder.latency.listeners_since_ns is None:  # or else it was stopped during `test_start`
+            recorder.latency.listeners_since_ns = time.monotonic_ns()
+        self._probe.end_period()
+
+    def _leave_listeners(self, **_: Any) -> None:
+        recorder.gather()
+        recorder.latency.listeners_since_ns = None
