@@ -24,6 +24,7 @@ from swarmproof.judge.checks.performance.evidence import (
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
+from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends
 from swarmproof.judge.kinds import RECOVERY_LIMIT
 from swarmproof.judge.observations.rules import WEAK_THRESHOLD
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
@@ -129,6 +130,8 @@ def _result_of(case: "Case", limit: Limit) -> Result:
         samples = None  # it may mean something that occurred only in the warm-up
     measured = _measure(case.faults, samples) if samples else None
     remarks = "".join(f" ({text})" for text in _remarks(samples, measured)) if samples else _who_measures(whole, limit)
+    if samples and (measured is None or limit.holds(measured)) and (why := why_only_sends(samples)):
+        return Result.unknown(limit, why)
     if samples is None or measured is None:
         text = f"{limit.left} was not measured{names.name_note(whole, name)}{remarks}"
         return Result(None, False, Advised(text, names.remedy_for_unmeasured(whole, name), in_full=text))
@@ -177,6 +180,10 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
         yield f"leaving out {plural(untimed, 'event')} without a response time"
     if limit.metric == "fail_ratio" and (refused := samples.total_of(samples.refusals)):
         yield f"including {plural(refused, 'failed connection attempt')} after which none succeeded"
+    if raised := samples.total_of(samples.raised):
+        yield f"including {plural(raised, 'unreported call')} that raised an exception"
+    if sends := samples.sends:
+        yield f"leaving out {plural(sends, 'send')} without a reply"
     excluded = 0 if limit.metric == "max" else 1 - (limit.percent or 99.0) / 100
     is_kept = limit.bounds_waits and measured is not None and limit.holds(measured)
     if is_kept and (failed := sum(samples.outcomes[1:])) > excluded * sum(samples.outcomes):
