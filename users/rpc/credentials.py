@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
-from swarmproof.core.redaction.known import remember_recent
 from swarmproof.core.redaction.messages import secrets_in_login
+from swarmproof.core.redaction.shared_logins import remember_login
 
 
 def read_credentials(user: Any, attribute: str) -> dict[str, Any]:
@@ -14,5 +14,5 @@ def read_credentials(user: Any, attribute: str) -> dict[str, Any]:
     if value is not None and not isinstance(value, Mapping):
         raise TypeError(f"{type(user).__name__}.{attribute} must be a dict, not {type(value).__name__}")
     for secret in secrets_in_login(value):
-        remember_recent(secret)
+        remember_login(secret)
     return dict(value or {})

@@ -3,8 +3,8 @@
 from collections.abc import Collection
 from typing import Any, ClassVar, Final
 
-from swarmproof.core.redaction.known import remember_recent
 from swarmproof.core.redaction.messages import secrets_in_headers
+from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load import options
 from swarmproof.load.calls.client import CallClient, age_by
 from swarmproof.load.calls.hooks import PushHooks
@@ -51,7 +51,7 @@ class RpcClient(CallClient):
         overridden = {name.lower() for name, _ in endpoint.headers}
         declared = [(name, value) for name, value in self.user.headers.items() if name.lower() not in overridden]
         for secret in secrets_in_headers(dict(declared)):
-            remember_recent(secret)
+            remember_login(secret)
         return endpoint._replace(headers=(*declared, *endpoint.headers)) if declared else endpoint
 
     def _session(self) -> Session:

@@ -79,10 +79,10 @@ def redact_bytes(data: bytes) -> bytes:
 
 def find_all(text: str) -> list[Span]:
     """The secrets that their position reveals, their repetitions anywhere in the text, and the remembered ones."""
-    spans = list(find_secrets(text))
-    values = dict.fromkeys(text[start:end] for start, end in spans)
-    for value in islice(filter(_is_unmistakable, values), _MAX_REPEATED):
-        spans += _occurrences(value, text)
+    if spans := list(find_secrets(text)):
+        values = dict.fromkeys(text[start:end] for start, end in spans)
+        for value in islice(filter(_is_unmistakable, values), _MAX_REPEATED):
+            spans += _occurrences(value, text)
     return [*spans, *find_known(text)]
 
 
@@ -116,11 +116,13 @@ def remember_secret(value: str) -> None:
     _add(dict.fromkeys(_forms(value), (0, 0)))
 
 
-def remember_recent(value: str) -> None:
-    """As `remember_secret`, for values without a limit to their number. Child processes do not inherit them."""
-    if not _recent.is_fresh(value) and is_distinctive(value):
-        _recent.add(_forms(value))
-        _redact_cached.cache_clear()
+def remember_recent(value: str) -> bool:
+    """As `remember_secret`, for any number of values, which children do not inherit. Returns whether it was added."""
+    if _recent.is_fresh(value) or not is_distinctive(value):
+        return False
+    _recent.add(_forms(value))
+    _redact_cached.cache_clear()
+    return True
 
 
 def _forms(value: str) -> set[str]:

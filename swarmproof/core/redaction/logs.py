@@ -10,6 +10,7 @@ from typing import BinaryIO, Final
 from swarmproof.core.redaction.known import find_all
 from swarmproof.core.redaction.names import is_distinctive, is_secret, may_be_secret
 from swarmproof.core.redaction.patterns import Span, hide
+from swarmproof.core.redaction.shared_logins import read_logins
 
 #: So much is read on each side of an excerpt, to recognize a secret that its edge cuts. A private key fits.
 MARGIN_BYTES: Final = 8 * 1024
@@ -63,6 +64,7 @@ def read_tail(log: BinaryIO, size_bytes: int, offset: int = 0) -> str:
 
 
 def _redact_part(before: str, part: str, after: str) -> str:
+    read_logins()
     text = before + part + after
     low, high = accumulate((len(before), len(part)))
     secrets = [*find_all(text), *_find_arguments(text)]

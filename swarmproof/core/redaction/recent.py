@@ -34,7 +34,7 @@ class _Generation:
 
     def find(self, text: str) -> Iterator[Span]:
         by_head, covered = self._by_head, 0
-        for at in range(len(text) if by_head else 0):
+        for at in range(len(text) - _HEAD_CHARS + 1 if by_head else 0):
             if at >= covered and (alike := by_head.get(text[at : at + _HEAD_CHARS])):
                 covered = at + self._secret_length(text[at : at + self._longest], alike)
                 if covered > at:
@@ -70,6 +70,5 @@ class RecentSecrets:
             if not self.is_fresh(value):
                 self._newer.add(value)
 
-    def find(self, text: str) -> Iterator[Span]:
-        yield from self._newer.find(text)
-        yield from self._older.find(text)
+    def find(self, text: str) -> list[Span]:
+        return [*self._newer.find(text), *self._older.find(text)] if self._newer.values else []

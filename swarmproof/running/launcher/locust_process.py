@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.core.redaction import environment_for_children
+from swarmproof.core.redaction.shared_logins import LOGINS_VARIABLE, collect_logins
 from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.jobs import (
@@ -134,11 +135,13 @@ class LocustFleet:
         self._pod_refusal = ""
         self._pod_losses: list[str] = []
         self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
+        self._logins = self._settings.with_name("logins")
         launch = load.launch
         source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
         has_run_time = load.run_time_s is not None
         has_end = has_run_time or load.has_faults or load.web_port is not None or launch.may_be_endless
         self._environment = dict(load.env) | own_environment(load.env) | environment_for_children()
+        self._environment[LOGINS_VARIABLE] = str(self._logins)
         if source != USER_SCRIPT:  # numpy's BLAS threads spin when they start, and only a user's script might need them
             self._environment["OPENBLAS_NUM_THREADS"] = "1"
         if load.pods:
@@ -198,7 +201,7 @@ class LocustFleet:
 
         env = {name: os.environ[name] for name in pods.table.variables} | self._environment | job_environment(job)
         # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
-        for name in ("PYTHONPATH", GATEWAY_VARIABLE, *environment_for_children()):
+        for name in ("PYTHONPATH", GATEWAY_VARIABLE, LOGINS_VARIABLE, *environment_for_children()):
             env.pop(name, None)
         if table := self._guard.environment.get(host_table.VARIABLE):
             env[host_table.VARIABLE] = table
@@ -228,6 +231,8 @@ class LocustFleet:
 
     def start(self) -> None:
         """Start all processes. Errors: TargetError."""
+        self._guard.write_secret(self._logins, "")
+        collect_logins(self._logins)
         self.commander.start()
         for worker in self._all_workers:
             worker.start()

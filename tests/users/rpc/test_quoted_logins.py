@@ -14,7 +14,7 @@ def refuse(ws):
     if not ws.subprotocol:
         ws.send('0{"sid":"s"}')
     quoted = re.findall(r"Canary\\w+", ws.recv() + str(ws.request.headers))
-    print("ERROR refused", *(value for value in quoted if "Class" in value), flush=True)
+    print("ERROR refused", *quoted, flush=True)
     if ws.subprotocol:
         ws.close(4403, f"graphql dislikes {' '.join(quoted)}"[:120])
     else:
@@ -57,7 +57,8 @@ def test_a_refusal_that_quotes_the_login_is_redacted(tmp_path, workers):
     load = {"locustfile": str(tmp_path / "script.py"), "host": "ws://127.0.0.1:{app.port}", "users": 2}
     plan = {
         "target": [{"kind": "command", "name": "app", "command": f"{sys.executable} {tmp_path}/server.py {{port}}"}],
-        "load": load | {"run_time": "2s", "spawn_rate": 100, "workers": workers},
+        "fault": [{"kind": "kill", "target": "app", "at": "1.5s", "restart_after": "0.1s"}],
+        "load": load | {"run_time": "3s", "spawn_rate": 100, "workers": workers},
     }
     result = run_plan(plan, out=tmp_path / "runs")
     (run,) = {path.resolve() for path in (tmp_path / "runs").glob("*-plan")}
@@ -66,3 +67,4 @@ def test_a_refusal_that_quotes_the_login_is_redacted(tmp_path, workers):
     assert "Canary" not in result.output
     assert b"socket dislikes *** ***" in files[run / "run.json"]
     assert b"graphql dislikes ***" in files[run / "run.json"]
+    assert b"ERROR refused *** ***" in files[run / "report.html"]

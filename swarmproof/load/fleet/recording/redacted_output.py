@@ -6,6 +6,7 @@ from locust import events
 
 from swarmproof.core.redaction import redact, remember, remember_process, remember_secret
 from swarmproof.core.redaction.messages import declared_secrets
+from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
 from swarmproof.load.locust_adapter.parsers import secret_names
@@ -44,3 +45,4 @@ def _remember_options(environment: Any, **_: Any) -> None:
         remember_secret(str(options.get(name) or ""))
     for secret in declared_secrets(environment.user_classes):
         remember_secret(secret)
+        remember_login(secret)  # remote workers cannot reach the supervisor

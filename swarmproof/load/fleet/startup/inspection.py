@@ -9,7 +9,6 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from swarmproof.core.redaction.messages import declared_secrets
 from swarmproof.load.fleet.startup.arguments import (
     TRANSLATED,
     Answer,
@@ -92,7 +91,6 @@ def _inspect(question: Question) -> dict[str, Any]:
     if log.unhandled_greenlet_exception:  # a listener has raised, and its traceback is in the log
         sys.exit(1)
     answer = sort_arguments(question, parser, user_classes) if question.checks_words else Answer()
-    answer.secrets = [*answer.secrets, *declared_secrets(user_classes.values())]
     answer.locustfiles = ",".join(names)
     answer.defines = LocustfileInfo(
         user_classes=list(user_classes),
