@@ -83,7 +83,7 @@ MOVED = {
     "swarmproof.judge.checks._entrances": "swarmproof.judge.checks.availability.targets",
     "swarmproof.judge.checks._final_state": "swarmproof.judge.checks.consistency.final_state",
     "swarmproof.judge.checks._limit_names": "swarmproof.judge.checks.performance.limit_names",
-    "swarmproof.judge.checks._load_observations": "swarmproof.judge.checks.load_observations",
+    "swarmproof.judge.checks._load_observations": "swarmproof.judge.checks.load.early_ends",
     "swarmproof.judge.checks._load_path": "swarmproof.judge.checks.availability.targets",
     "swarmproof.judge.checks._observations": "swarmproof.judge.checks.observations",
     "swarmproof.judge.checks._outages": "swarmproof.judge.checks.availability.outages",

@@ -9,7 +9,6 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.kinds import (
     DEATHS,
-    NO_CONNECTION,
     NOTHING_EXAMINED,
     REJECTED_REPLIES,
     SYMPTOMS,
@@ -17,7 +16,7 @@ from swarmproof.judge.kinds import (
     UNREACHED_FILES,
     default_next_step,
 )
-from swarmproof.judge.observations.rules import GENERATOR_TROUBLE, LAG, RULES
+from swarmproof.judge.observations.rules import GENERATOR_TROUBLE, LAG, NO_CONNECTION, RULES
 from swarmproof.judge.questions import (
     DATA,
     FAILING,

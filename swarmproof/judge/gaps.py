@@ -38,6 +38,7 @@ _TIMELINE: Final = (*_HISTORY, "latency", FAULTS_JSONL, OBSERVATIONS_FORMAT.file
 _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     **dict.fromkeys(("records", "generator", "invariant", "protocol"), ()),
     "final state": _HISTORY,
+    "load": ("latency", RUN_JSON),
     "services": (FAULTS_JSONL, OBSERVATIONS_FORMAT.files, RUN_JSON),
     "targets": (*_TIMELINE, TRAFFIC_FORMAT.files),
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),

@@ -19,6 +19,7 @@ from swarmproof.judge.checks.consistency import (
     sequential,
     values,
 )
+from swarmproof.judge.checks.load import check as load
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.claims import (
     KEYS,
@@ -67,6 +68,7 @@ _OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
     liveness.check,
     services.check,
     user_code.check,
+    load.check,
     observations.check,
     generator.check,
     thresholds.check,

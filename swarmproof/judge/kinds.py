@@ -23,8 +23,6 @@ LOST_WRITES: Final = "lost writes"
 DUPLICATES: Final = "duplicates"
 RECOVERY_LIMIT: Final = "recovery limit"
 UNREAD_DATA: Final = "unread data"
-NO_CONNECTION: Final = "no connection"
-NO_SUCCESS: Final = "no success"
 UNREACHED_FILES: Final = "unreached files"
 SHARED_KEYS: Final = "shared keys"
 INJECTED_STATUS: Final = "injected status"
@@ -57,12 +55,6 @@ KINDS: Final[dict[str, Kind]] = {
         REPLIES,
         "compare the wrong reply (--details) with its request in the server's log",
         "check `host`, the paths and the login against the errors of the failed requests",
-    ),
-    NO_CONNECTION: Kind(
-        REPLIES, "", "check the login, and the scheme (such as tcp:// or ws://), port and path of `host`"
-    ),
-    NO_SUCCESS: Kind(
-        REPLIES, "", "check that the server runs, and compare `host`, the login and the requests with that error"
     ),
     "linearizability": Kind(REPLIES, "read from the leader, or set `claims` to what the store promises", _SIMPLER),
     "sequential": Kind(REPLIES, 'read from the leader, or set claims = "no lost writes"', _SIMPLER),
@@ -114,7 +106,8 @@ KINDS: Final[dict[str, Kind]] = {
     UNREACHED_FILES: Kind(TEST, "", "keep such files in the data folder, or log to standard output"),
     "claim": Kind(TEST, "", "use a Ledger or a workload that checks the claim, or remove `claims`"),
     "user code": Kind(TEST, rules.RULES[load.FAILED_ASSERT].next_step, rules.RULES[load.SCRIPT_EXCEPTION].next_step),
-    # Only their observations can fail these three.
+    # Only their observations can fail these four.
+    "load": Kind(TEST),
     "generator": Kind(TEST),
     "records": Kind(TEST),
     "observations": Kind(TEST),
@@ -125,12 +118,18 @@ KINDS: Final[dict[str, Kind]] = {
 #: For the check of a plugin.
 DEFAULT_KIND: Final = Kind(REPLIES, _EXAMPLE, "see with --details what the check lacks, and run again")
 
-NEVER_WORKED: Final = frozenset({NO_CONNECTION, NO_SUCCESS})
+NEVER_WORKED: Final = frozenset({rules.NO_CONNECTION, rules.NO_SUCCESS})
+#: Parts of the load that failed.
+_FAILED_PARTS: Final = frozenset({rules.FAILED_CLASS, rules.FAILED_NAME, rules.STOPPED_USERS, rules.FEWER_USERS})
 #: What stays unknown if nothing answers.
 _UNANSWERED: Final = NEVER_WORKED | {UNREAD_DATA, "protocol", "durability", "queue", "set", "counter", DUPLICATES}
-_OF_FAILURES: Final = _UNANSWERED | (
-    {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
-    | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE, load.ABORTED_LOAD}
+_OF_FAILURES: Final = (
+    _UNANSWERED
+    | _FAILED_PARTS
+    | (
+        {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
+        | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE, load.ABORTED_LOAD}
+    )
 )
 _UNPROVEN: Final = frozenset({"liveness", rules.OPEN_OUTAGE, rules.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({rules.LASTING_OUTAGE, rules.NO_RECOVERY, rules.LATE_RECOVERY})
@@ -142,6 +141,9 @@ _OF_OUTAGES: Final = (
 #: For a kind that fails a run, the kinds that it brings about. Of two that are equally bad, the earlier is the cause.
 SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.UNFINISHED_RUN: _UNANSWERED | {DAMAGED_RECORDS},
+    rules.UNRECORDED_WORKER: _UNANSWERED
+    | {NOTHING_EXAMINED, "targets", "faults", "thresholds", rules.GENERATOR_TROUBLE},
+    rules.UNRUNNABLE_TASK: frozenset({"protocol", NOTHING_EXAMINED, "targets", "faults"}),
     rules.LOST_WORKER: frozenset({rules.GENERATOR_TROUBLE}),
     services.FAILED_RELAY: _OF_OUTAGES | {load.FAILED_ASSERT, load.SCRIPT_EXCEPTION, "faults"},
     "targets": frozenset({"faults"}),
@@ -157,7 +159,11 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     services.LATE_SERVICE: _OF_FAILURES | {services.RESTART, services.UNHEALTHY, RECOVERY_LIMIT},
     **dict.fromkeys(sorted(NEVER_WORKED), _OF_FAILURES | _UNPROVEN | {"faults", "thresholds", RECOVERY_LIMIT}),
     **dict.fromkeys(sorted(_UNPROVEN), _UNPROVEN | {rules.UNANSWERED_REQUESTS, RECOVERY_LIMIT}),
-    **dict.fromkeys((load.FAILED_ASSERT, load.SCRIPT_EXCEPTION), frozenset({"protocol", load.ABORTED_LOAD})),
+    **dict.fromkeys(
+        (load.FAILED_ASSERT, load.SCRIPT_EXCEPTION),
+        frozenset({"protocol", load.ABORTED_LOAD, rules.STOPPED_USERS, rules.FEWER_USERS}),
+    ),
+    **dict.fromkeys((rules.FAILED_CLASS, rules.FAILED_NAME, rules.STOPPED_USERS), frozenset({rules.FAILED_REQUESTS})),
     "protocol": frozenset({load.ABORTED_LOAD, rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     load.ABORTED_LOAD: frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     services.UNREPLACED_CHILD: frozenset({services.CRASHED_CHILD}),

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.advice import Advised
-from swarmproof.core.listing import and_more, some_clauses
+from swarmproof.core.listing import and_more, name_some, some_clauses
 from swarmproof.judge.kinds import DEFAULT_KIND, DUPLICATES, KINDS, LOST_WRITES, TOLERATED, UNREAD_DATA
 from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
 from swarmproof.judge.questions import (
@@ -201,6 +201,8 @@ def _of_rulings(check: "Check", rulings: Iterable["Ruling"]) -> list[Finding]:
     for (kind, effect), (first, *others) in groups.items():
         sentence = replace(first, text=Advised.of(first.text, first.next_step).sentence).sentence
         sentence += and_more(len(others), before=", ", after=" of this kind")
-        question = RULES.get(kind, DEFAULT_RULE).question
-        found.append(Finding(question, kind, first.subject, effect, sentence, first.next_step, check.name))
+        rule = RULES.get(kind, DEFAULT_RULE)
+        if others and rule.names_subjects:
+            sentence += f" ({name_some([ruling.subject for ruling in others])})"
+        found.append(Finding(rule.question, kind, first.subject, effect, sentence, first.next_step, check.name))
     return found

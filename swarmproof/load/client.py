@@ -113,7 +113,7 @@ class BaseClient:
         self.connect_deadline_s: float = options.value(parsed, "connect_deadline")
         self.pace = open_load.new_pace(user)
         self._kernel_times = wants_kernel_times(user)
-        self.recording = Recording(user.environment, self.request_type, endpoint.address, user.context)
+        self.recording = Recording.of_user(user, self.request_type, endpoint.address)
         self._call = Call()
         self._engines_id: Any = None  # while a reply to a request of the engine is checked: the id of that
 

@@ -30,6 +30,7 @@ from swarmproof.load.engine.descriptors import raise_descriptor_limit
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
+from swarmproof.load.fleet.recording.user_census import note_end
 from swarmproof.load.locust_adapter.users import (
     RUNNING,
     STOPPING,
@@ -195,6 +196,7 @@ class ProtocolUser(User):
             self._fan_out()
 
         def fan_in_and_stop() -> None:
+            note_end(self)  # before its pace is replaced
             self._fan_in()
             self.client.pace = Pace()  # open load is over by then: no arrival is due for what on_stop asks
             on_stop()
@@ -224,7 +226,7 @@ class ProtocolUser(User):
         return stopped
 
     def _tell_mistake(self) -> None:
-        recording = Recording(self.environment, self.client_class.request_type, "", self.context)
+        recording = Recording.of_user(self, self.client_class.request_type, "")
         failure = ConnectFailed(self.mistake)
         recorder.evidence.add_idle(f"{type(self).__name__}: {self.mistake}")
         set_state(self, WAITING)  # it may be stopped at any time

@@ -5,7 +5,7 @@ clients   3 of 148 requests failed, none was wrong; p99 64 ms before the fault, 
 lost      22 of 145, all acknowledged in the 0.8 s before the kill
 recovery  every request worked again after 5.4 s
 limits    none set
-test      sound; 3 things were not checked (--details)
+test      sound; 20 users ran 148 tasks; 3 things were not checked (--details)
 
 The values are the judge's. This only words them, and states each cause once.
 """
@@ -27,9 +27,10 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text
+from swarmproof.report.topics.load_account import load_summary
 from swarmproof.report.topics.losses import kept_text, losses_by_check
 from swarmproof.report.topics.recovery import fault_story, injected, recovery_text
-from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
+from swarmproof.report.topics.remarks import Remark, remarks_of
 from swarmproof.report.topics.suggestions import suggestion
 
 LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
@@ -52,6 +53,13 @@ class Row:
     question: Question
     value: Value
     text: str
+    #: Something abnormal about this question is neither explained nor covered by a limit.
+    has_reservations: bool = False
+
+    @property
+    def shown_value(self) -> str:
+        """The answer as the pages show it."""
+        return "yes, but" if self.value is Value.YES and self.has_reservations else str(self.value)
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,8 +121,9 @@ class _Writer:
             names = dict.fromkeys(found.subject for found in death.consequences if found.kind == death.kind)
             reason = f"{name_some(list(names))} died without a fault, which ended the test" if names else reason
         texts = self._clients(), self._lost(), self._recovery(), self._limits(), self._test()
+        noted = {finding.question for finding in decision.noted}
         rows = tuple(
-            Row(LABELS[question], question, self._answers[question].value, redact(text))
+            Row(LABELS[question], question, self._answers[question].value, redact(text), question in noted)
             for question, text in zip(Question, texts, strict=True)
         )
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
@@ -237,16 +246,13 @@ class _Writer:
         return f"{text}: {names}" if is_stated else self._because(text, problem)
 
     def _test(self) -> str:
-        answer, died = self._answers[TEST], dead_users(self._contents)
+        answer, load = self._answers[TEST], load_summary(self._contents)
         if problem := self._problem(TEST):
-            parts = [self._because("ended early" if self._result.fatal_exit else "not sound", problem), died]
+            parts = [self._because("ended early" if self._result.fatal_exit else "not sound", problem), load]
         elif answer.value is Value.YES:
-            is_empty = any(found.kind in NEVER_WORKED for found in self._decision.problems)
-            short, empty = "too short to show the recovery" * self._is_too_short(), "the load never worked" * is_empty
-            flaws = " and ".join(filter(None, [died, empty or short]))
-            parts = [f"sound, but {flaws}" if flaws else "sound"]
+            parts = ["sound, but too short to show the recovery" if self._is_too_short() else "sound", load]
         else:
-            parts = [answer.sentence, died]
+            parts = [answer.sentence, load]
         if omitted := len(self._result.not_checked):
             fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]
             requests = [request for check in self._stored.checks for request in check.facts.unsent_requests]

@@ -103,7 +103,7 @@ def test_every_kind_has_a_question_and_a_short_next_step():
     assert all(isinstance(kind.question, Question) for kind in (*KINDS.values(), *RULES.values()))
     steps = {name: [rule.next_step] for name, rule in RULES.items() if rule.effect in FAILING}
     steps |= {name: [kind.if_failed, kind.if_unknown] for name, kind in KINDS.items()}
-    assert {name for name in steps if not any(steps[name])} == {"generator", "records", "observations"}
+    assert {name for name in steps if not any(steps[name])} == {"generator", "load", "records", "observations"}
     assert all(all(steps[name]) for name in of_workloads)
     assert not [step for listed in steps.values() for step in listed if len(step) > 110]
 

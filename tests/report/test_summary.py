@@ -8,9 +8,8 @@ import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.judge.answers import Value
-from swarmproof.judge.kinds import NO_SUCCESS
+from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.verdict import Check, Examined, Verdict
-from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
@@ -18,11 +17,13 @@ from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import check_path
+from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import WIDTH
 from swarmproof.report.text.console import answer_lines, detail_lines, report_lines
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.running.api.execution import result
+from tests.judge.outages.test_reconnects import CALL, Session
 from tests.support.console import answers_in
 
 pytestmark = pytest.mark.usefixtures("without_details")
@@ -69,10 +70,15 @@ def test_refused_connections_do_not_flatter_the_response_times(tmp_path, during,
     assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"p99 64 ms before the fault, {ending}")
 
 
-@pytest.mark.parametrize(("kind", "is_plain"), [(NO_SUCCESS, False), ("protocol", True)])
-def test_a_load_that_never_worked_is_not_simply_called_sound(tmp_path, kind, is_plain):
-    contents = killed(tmp_path, stating(Check("protocol", "unknown", "no valid reply"), kind=kind))
-    assert (answers_in(printed(contents))["test"].partition(";")[0] == "sound") == is_plain
+@pytest.mark.parametrize(("limits", "shown"), [({}, "yes, but"), ({"fail_ratio": "< 50%"}, "yes")])
+def test_failures_without_a_limit_are_not_plain_green(tmp_path, limits, shown):
+    contents = killed(tmp_path)
+    contents.use_verdict(
+        verdict_of(Session(faults=()).at(CALL, range(25)).at(CALL, [9], FAILED, count=1).case(**limits))
+    )
+    summary = summary_of(contents)
+    assert (contents.result.exit_code, summary.rows[0].shown_value) == (0, shown)
+    assert limits or "--threshold 'fail_ratio" in summary.next_steps[0]
 
 
 def test_a_slowdown_that_outlasts_the_fault_is_mentioned(tmp_path):

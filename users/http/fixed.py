@@ -66,7 +66,7 @@ class Shot:
 
     __slots__ = ("body", "expect", "form", "key", "recording", "template")
 
-    def __init__(self, encoder: Encoder, environment: Any, fixed: FixedRequest) -> None:
+    def __init__(self, encoder: Encoder, environment: Any, fixed: FixedRequest, class_name: str = "") -> None:
         """Raises BadUrl."""
         self.template = encoder.template(
             fixed.method, fixed.url, fixed.headers, fixed.body.defaults, fixed.authorization
@@ -76,7 +76,7 @@ class Shot:
         self.body = fixed.body
         self.expect = fixed.expect
         self.form = encoder.form(self.template)
-        self.recording = recording_of(environment, fixed.method, encoder.base.place.address.authority)
+        self.recording = recording_of(environment, fixed.method, encoder.base.place.address.authority, class_name)
         #: Which row it is.
         self.key = f"{fixed.method} {fixed.name}"
 
@@ -84,13 +84,13 @@ class Shot:
 class FixedRecording(Recording):
     """Of all methods: names are "GET /cart", and go to the row "/cart" of GET."""
 
-    def __init__(self, environment: Any, host: str) -> None:
-        super().__init__(environment, "HTTP", host, dict)
+    def __init__(self, environment: Any, host: str, class_name: str = "") -> None:
+        super().__init__(environment, "HTTP", host, dict, class_name)
         self._host = host
 
     def _of(self, key: str) -> tuple[HttpRecording, str]:
         method, _, name = key.partition(" ")
-        return recording_of(self._environment, method, self._host), name
+        return recording_of(self._environment, method, self._host, self.class_name), name
 
     def tally(self, name: str, length: int) -> Any:
         recording, name = self._of(name)
@@ -117,7 +117,7 @@ class FixedClient(Client):
         self.mix = mix
         self.cookies = cookies
         super().__init__(user, Endpoint(address.host, address.port, tls=address.tls))
-        self.recording = FixedRecording(user.environment, address.authority)
+        self.recording = FixedRecording(user.environment, address.authority, type(user).__name__)
         self.connection.timeout_s = terms.network_timeout_s
 
     def _session(self) -> Session:
@@ -155,7 +155,9 @@ Mix = tuple[tuple[Shot, int], ...]
 
 
 @lru_cache(maxsize=64)
-def mix_of(encoder: Encoder, environment: Any, requests: tuple[tuple[str | FixedRequest, int], ...]) -> Mix:
+def mix_of(
+    encoder: Encoder, environment: Any, requests: tuple[tuple[str | FixedRequest, int], ...], class_name: str = ""
+) -> Mix:
     """A user class's `engine_mix` in bytes, made once. Raises LocalProtocolError, BadUrl."""
     fixed = [(FixedRequest("GET", one) if isinstance(one, str) else one, weight) for one, weight in requests]
-    return tuple((Shot(encoder, environment, one), weight) for one, weight in fixed)
+    return tuple((Shot(encoder, environment, one, class_name), weight) for one, weight in fixed)

@@ -21,21 +21,21 @@ def epoch_s(monotonic_ns: int) -> float:
 
 
 class HttpRecording(Recording):
-    """Of one method, for all users of an environment with the same host."""
+    """Of one method, for all users of a class with the same host."""
 
-    def __init__(self, environment: Any, method: str, host: str) -> None:
-        super().__init__(environment, method, host, dict)
+    def __init__(self, environment: Any, method: str, host: str, class_name: str = "") -> None:
+        super().__init__(environment, method, host, dict, class_name)
         self._authority = host
         self._first_bytes: dict[str, Callable[[int], None]] = {}
 
     def for_method(self, method: str) -> "HttpRecording":
-        return recording_of(self._environment, method, self._authority)
+        return recording_of(self._environment, method, self._authority, self.class_name)
 
     @cached_property
     def caches(self) -> CacheWatch:
-        """Shared by all methods: a cache answers HEAD with what GET has stored."""
-        if self.request_type != "GET":
-            return self.for_method("GET").caches
+        """Shared by all classes and methods: a cache answers HEAD with what GET has stored."""
+        if self.request_type != "GET" or self.class_name:
+            return recording_of(self._environment, "GET", self._authority).caches
         watch = CacheWatch()
         prepend_listener(self._environment.events.test_stop, watch.settle)  # before the last records are written
         return watch
@@ -139,13 +139,13 @@ class HttpRecording(Recording):
         return self.listeners == self.locust_alone
 
 
-def recording_of(environment: Any, method: str, host: str) -> HttpRecording:
+def recording_of(environment: Any, method: str, host: str, class_name: str = "") -> HttpRecording:
     """The one of this environment."""
-    known: dict[tuple[str, str], HttpRecording] | None = getattr(environment, "http_recordings", None)
+    known: dict[tuple[str, str, str], HttpRecording] | None = getattr(environment, "http_recordings", None)
     if known is None or environment.http_recordings_names is not recorder.names:  # they hold the rows of one test
         known = environment.http_recordings = {}
         environment.http_recordings_names = recorder.names
-    recording = known.get((method, host))
+    recording = known.get((method, host, class_name))
     if recording is None:
-        recording = known[method, host] = HttpRecording(environment, method, host)
+        recording = known[method, host, class_name] = HttpRecording(environment, method, host, class_name)
     return recording

@@ -121,7 +121,9 @@ class SessionState(Verbs):
         recording = self._recordings.get(method)
         if recording is None:
             address = self.encoder.base.place.address.authority
-            recording = self._recordings[method] = recording_of(self._environment, method, address)
+            recording = self._recordings[method] = recording_of(
+                self._environment, method, address, type(self.user).__name__
+            )
         return recording
 
     def for_lane(self, user: Any) -> Self:

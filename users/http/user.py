@@ -101,7 +101,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
         if self.http2:
             raise options.OptionMistake(f"--engine sends only HTTP/1.1, and {type(self).__name__} has http2 = True")
         try:
-            mix = mix_of(session.encoder, self.environment, tuple(self.engine_mix.items()))
+            mix = mix_of(session.encoder, self.environment, tuple(self.engine_mix.items()), type(self).__name__)
         except BadUrl as problem:
             raise LocalProtocolError(f"engine_mix: {problem}") from None
         # Tasks are not run, but on_start is: its cookies are sent here too.

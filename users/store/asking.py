@@ -150,7 +150,7 @@ class AskingClient(KvClient):
         recording = self._recordings.get(model)
         if recording is None:
             address = self.cluster.nodes[0].address
-            recording = self._recordings[model] = Recording(self.user.environment, model, address, self.user.context)
+            recording = self._recordings[model] = Recording.of_user(self.user, model, address)
         return recording
 
 

@@ -60,7 +60,7 @@ class Keepalive:
         self._client = client
         self._interval_s = interval_s
         user = client.user
-        self._recording = Recording(user.environment, REQUEST_TYPE, client.connection.endpoint.address, user.context)
+        self._recording = Recording.of_user(user, REQUEST_TYPE, client.connection.endpoint.address)
         self._recording.breaker = None
         self._greenlet: Any = None
 

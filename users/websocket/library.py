@@ -169,7 +169,7 @@ class WebSocketClient:
         `websocket.create_connection`.
         """
         url = url or self._user.host or ""
-        recording = Recording(self._user.environment, "websocket", url, self._user.context)
+        recording = Recording.of_user(self._user, "websocket", url)
         recording.breaker, recording.reserves_connect = None, True
         recorded: Any = partial(RecordedWebSocket, recording, name, calls=self._calls)
         connection: Any = websocket.create_connection(url, class_=recorded, **library_options)

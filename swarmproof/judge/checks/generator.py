@@ -4,7 +4,6 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.advice import Advised
-from swarmproof.judge.checks.load_observations import observations_of_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.observations.rules import (
     GENERATOR_TROUBLE,
@@ -67,7 +66,7 @@ def check(case: "Case") -> Check | None:
                 "raise `cpu_limit` in [load.kubernetes], or add workers",
             )
         )
-    found = [*_of_workers(load), *observations_of_load(case)]
+    found = list(_of_workers(load))
     not_checked = []
     if load.unsent_files:
         troubles.append(

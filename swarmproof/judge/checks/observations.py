@@ -8,7 +8,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import services
-from swarmproof.judge.checks.availability.unproven_requests import never_worked, unanswered
+from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.checks.performance.thresholds import limited_failures
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
@@ -73,7 +73,6 @@ def failed_requests(case: Case) -> Iterator[Observation]:
         yield Observation(FAILED_REQUESTS, "", f"{plural(refused, 'connection attempt')} failed{where}")
     if None in limited:
         return
-    yield from never_worked(case, latency, names)
     total = sum(latency.outcomes()[:3])
     failed = sum(latency.outcomes(name)[1] for name in names)
     is_healed = all(impact.healed_s < case.latency.span().end_s for impact in case.impacts)
@@ -92,7 +91,8 @@ def failed_requests(case: Case) -> Iterator[Observation]:
 
 def _step_for(names: Sequence[str]) -> str:
     tolerance = shlex.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
-    return f"see why {name_some(names, 2)} failed; if that is expected, add --tolerate {tolerance}"
+    limit = "to fail the run on such requests, add --threshold 'fail_ratio < 1%'"
+    return f"{limit}; if {name_some(names, 2)} may fail, add --tolerate {tolerance}"
 
 
 def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:

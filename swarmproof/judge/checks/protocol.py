@@ -3,19 +3,16 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
-from textwrap import shorten
 from typing import Any
 
 import numpy as np
 
 from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import and_more, name_some
-from swarmproof.core.redaction import redact
-from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
-from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, REJECTED_REPLIES
+from swarmproof.judge.kinds import REJECTED_REPLIES
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -32,8 +29,6 @@ _EXAMPLES = 3
 _HEX_BYTES = 64
 #: A shorter payload may be the same as another's by chance.
 _TELLING_BYTES = 8
-#: An error can be a whole page.
-_ERROR_CHARS = 160
 _NO_REPLY = "no request got a valid reply"
 
 
@@ -99,13 +94,12 @@ def check(case: Case) -> Check | None:
         return answer(UNKNOWN, prefixed(f"{doubtful} × wrong reply{next(details, '')}, but ", SETUP_REMEDY), evidence)
     if why := _why_no_result(latency):
         text = Advised.of(why)
-        result = answer(UNKNOWN, Advised(text.sentence, text.next_step, in_full=why + waited), evidence)
-        return result if text.next_step else _with_cause(result, text.sentence, case, latency)
+        return answer(UNKNOWN, Advised(text.sentence, text.next_step, in_full=why + waited), evidence)
     if not checked and not accepted and not pushes:
         if len(case.events.ledger_acknowledgements):
             return answer(NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests", evidence)
         why = "events without a response time are not replies" if omitted else "there is no data"
-        return _with_cause(answer(UNKNOWN, f"{_NO_REPLY}: {why}{waited}", evidence), _NO_REPLY, case, latency)
+        return answer(UNKNOWN, f"{_NO_REPLY}: {why}{waited}", evidence)
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
     besides = f", {plural(failed, 'request')} failed" if failed else ""
     said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
@@ -120,19 +114,6 @@ def check(case: Case) -> Check | None:
         sentence = f"{said[0]}, but the client rejected {plural(despite_status, 'response')} with a 2xx status"
         return stating(result, kind=REJECTED_REPLIES, sentence=sentence)
     return result
-
-
-def _with_cause(result: Check, sentence: str, case: Case, latency: LatencyStore) -> Check:
-    """Name the most frequent error of a load that never worked, unless a fault came before the first."""
-    fault_s = min((fault.requested_ns // NS_PER_S for fault in case.faults), default=None)
-    if not (latency.has_failures_before(fault_s) and case.info.load.errors):
-        return result
-    usual = max(case.info.load.errors, key=lambda error: error.count or 0)
-    is_unconnected = latency.count_in(Role.CONNECT, FAILED) and not latency.count_in(Role.CONNECT, OK)
-    sentence = (
-        f"{_NO_REPLY if is_unconnected else sentence}: {shorten(redact(usual.error), _ERROR_CHARS, placeholder=' …')}"
-    )
-    return stating(result, kind=NO_CONNECTION if is_unconnected else NO_SUCCESS, sentence=sentence)
 
 
 def _unchecked_contents(latency: LatencyStore) -> str:

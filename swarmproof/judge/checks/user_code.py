@@ -14,11 +14,11 @@ from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import protocol
 from swarmproof.judge.checks.availability.outages import of_impacts
-from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION
+from swarmproof.judge.checks.load.failed_load import FailedLoad
+from swarmproof.judge.kinds import NEVER_WORKED
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import RULES, UNPROVEN_RECOVERY
+from swarmproof.judge.observations.rules import NO_CONNECTION, RULES, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
@@ -113,9 +113,10 @@ def check(case: Case) -> Check | None:
 
 def _blame_requests(result: Check, case: Case, kinds: Collection[str]) -> Check:
     """If the load has one of these reasons for never working, that is the cause of the exceptions."""
-    replies = protocol.check(case)
-    cause = next((found for found in replies.findings if found.kind in kinds), None) if replies else None
-    return stating(result, kind=cause.kind, sentence=cause.sentence, next_step="") if cause else result
+    cause = FailedLoad(case, case.latency).of_whole_load() if case.latency else None
+    return (
+        stating(result, kind=cause.kind, sentence=cause.text, next_step="") if cause and cause.kind in kinds else result
+    )
 
 
 def _violating_outages(case: Case, accounting: Accounting) -> set[range]:

@@ -34,6 +34,14 @@ LOST_WORKER: Final = "lost worker"
 RETURNED_WORKER: Final = "returned worker"
 GENERATOR_TROUBLE: Final = "generator trouble"
 SURPLUS_ARRIVALS: Final = "surplus arrivals"
+NO_CONNECTION: Final = "no connection"
+NO_SUCCESS: Final = "no success"
+FAILED_CLASS: Final = "class never worked"
+FAILED_NAME: Final = "request never worked"
+STOPPED_USERS: Final = "users gave up"
+FEWER_USERS: Final = "fewer users"
+UNRUNNABLE_TASK: Final = "task cannot run"
+UNRECORDED_WORKER: Final = "unrecorded worker"
 
 #: The subject of generator trouble that distorts only times.
 LAG: Final = "event loop lag"
@@ -67,6 +75,8 @@ class Rule(NamedTuple):
     next_step: str = ""
     #: What its count counts.
     unit: str = "times"
+    #: Whether a finding for several of them names the subjects of the others too.
+    names_subjects: bool = False
 
 
 RULES: Final[dict[str, Rule]] = {
@@ -511,6 +521,63 @@ RULES: Final[dict[str, Rule]] = {
         "The run was killed, or is still in progress",
         UNKNOWN,
         next_step="wait for the run to end, or run it again",
+    ),
+    # The account of the load.
+    NO_CONNECTION: Rule(
+        TEST,
+        "No user could connect",
+        UNKNOWN,
+        next_step="check the login, and the scheme (such as tcp:// or ws://), port and path of `host`",
+    ),
+    NO_SUCCESS: Rule(
+        TEST,
+        "No request of any task succeeded",
+        UNKNOWN,
+        next_step="check that the server runs, and compare `host`, the login and the requests with that error",
+    ),
+    FAILED_CLASS: Rule(
+        TEST,
+        "A user class tried, and no request of its tasks succeeded",
+        UNKNOWN,
+        tolerances=(OVERLOAD,),
+        next_step="compare that class's `host`, login and requests with the error",
+        names_subjects=True,
+    ),
+    FAILED_NAME: Rule(
+        TEST,
+        "A request name was tried repeatedly and never succeeded, and no `fail_ratio` threshold that was met covers it",
+        UNKNOWN,
+        tolerances=("failures", OVERLOAD),
+        next_step="make that request succeed, or add --tolerate failures",
+        names_subjects=True,
+    ),
+    STOPPED_USERS: Rule(
+        TEST,
+        "Over a tenth of a class's users were missing, because they had ended after a failure",
+        UNKNOWN,
+        tolerances=("early-end",),
+        next_step="fix that failure or let the users retry; if they are meant to stop, add --tolerate early-end",
+        names_subjects=True,
+    ),
+    FEWER_USERS: Rule(
+        TEST,
+        "Fewer users than that were missing, or the load ended before all had started",
+        NOTED,
+        tolerances=("early-end",),
+    ),
+    UNRUNNABLE_TASK: Rule(
+        TEST,
+        "A task, `on_start` or `on_stop` has `async def` or `yield`, so Locust never ran it",
+        UNKNOWN,
+        next_step="make it an ordinary function, without `async`, `await` or `yield`",
+        names_subjects=True,
+    ),
+    UNRECORDED_WORKER: Rule(
+        TEST,
+        "The records lack requests that Locust counted for a worker",
+        UNKNOWN,
+        next_step="add `from swarmproof.fleet import extension` to the locustfile of every worker",
+        names_subjects=True,
     ),
     # The load generator.
     LOST_WORKER: Rule(

@@ -9,7 +9,11 @@ from typing import Any, Final
 STATISTICS_LISTENER: Final = "Runner.__init__.<locals>.on_request"
 _TASK_CALLERS: Final = frozenset({"execute_task", "execute_next_task", "run"})
 _HOOKS: Final = ("on_start", "on_stop")
-_TASK_MODULES: Final = ("locust.user.", "swarmproof.load.locust_adapter.task_loop")
+_TASK_MODULES: Final = (
+    "locust.user.",
+    "swarmproof.load.locust_adapter.task_loop",
+    "swarmproof.load.locust_adapter.task_counts",
+)
 
 
 def is_locusts(frame: FrameType) -> bool:

@@ -42,6 +42,13 @@ def around(owner: Any, name: str) -> Callable[[Function], None]:
     return install
 
 
+def without_wrapper(owner: Any, name: str) -> Function:
+    """Return a function as it would be without our wrapper, unless somebody else has wrapped that in turn."""
+    function: Function = getattr(owner, name)
+    patch = _patches.get((owner, name))
+    return patch.original if patch and getattr(function, "__wrapped__", None) is patch.original else function
+
+
 def unwrap(owner: Any, name: str) -> None:
     """Restore a function, if it is wrapped."""
     if patch := _patches.pop((owner, name), None):

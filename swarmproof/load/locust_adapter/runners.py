@@ -1,10 +1,12 @@
-"""Worker reports, shutdown and the CPU warning of Locust's runners."""
+"""Worker reports, the start of users, shutdown and the CPU warning of Locust's runners."""
 
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from locust import log, runners
+from locust import User, log, runners
+
+from swarmproof.load.locust_adapter import patches
 
 #: Is called with the method that it replaces.
 Wrapper = Callable[[Callable[[], None]], None]
@@ -17,6 +19,34 @@ def send_report(worker: Any) -> None:
 
 def wrap_shutdown(runner: Any, stop: Wrapper, quit_: Wrapper) -> None:
     runner.stop, runner.quit = partial(stop, runner.stop), partial(quit_, runner.quit)
+
+
+def watch_users(runner: Any, on_asked: Callable[[dict[str, int]], None], on_start: Callable[[Any], None]) -> None:
+    """Call `on_asked` with the number of users that classes are to have, and `on_start` before each user runs.
+
+    Locust passes on only the difference between those numbers and the users that are still running.
+    """
+    spawn, stop = runner.spawn_users, runner.stop_users
+
+    def spawn_users(user_classes_spawn_count: dict[str, int], wait: bool = False) -> Any:
+        running = runner.user_classes_count
+        on_asked({name: count + user_classes_spawn_count.get(name, 0) for name, count in running.items()})
+        return spawn(user_classes_spawn_count, wait)
+
+    def stop_users(user_classes_stop_count: dict[str, int]) -> None:
+        if user_classes_stop_count:
+            running = runner.user_classes_count
+            on_asked({name: max(0, running[name] - count) for name, count in user_classes_stop_count.items()})
+        stop(user_classes_stop_count)
+
+    runner.spawn_users, runner.stop_users = spawn_users, stop_users
+    patches.unwrap(User, "start")
+
+    @patches.around(User, "start")
+    def announcing_start(start: patches.Function, self: Any, group: Any) -> Any:
+        greenlet = start(self, group)
+        on_start(self)
+        return greenlet
 
 
 def set_cpu_warning_threshold(percent: int) -> None:

@@ -11,19 +11,21 @@ import random
 from types import FunctionType
 from typing import Any, ClassVar, Final
 
+from gevent import getcurrent
 from locust.exception import StopUser
 from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, DefaultTaskSet
 
+from swarmproof.load.locust_adapter import patches
+from swarmproof.load.locust_adapter.task_counts import is_locusts_method, note_result
+from swarmproof.records.tracking.user_life import life_of
+
 _random_bits: Final = random.getrandbits
-_SKIPPED: Final = ("execute_next_task", "execute_task", "get_next_task", "schedule_task", "wait", "wait_time")
+_SKIPPED: Final = ("execute_next_task", "get_next_task", "schedule_task", "wait", "wait_time")
 
 
 def _is_patched() -> bool:
-    # By where the function was defined: a plugin may be imported first, and functools.wraps copies the names.
-    return any(
-        getattr(getattr(DefaultTaskSet, name), "__globals__", {}).get("__name__") != DefaultTaskSet.__module__
-        for name in _SKIPPED
-    )
+    methods = [getattr(DefaultTaskSet, name) for name in _SKIPPED]
+    return not all(map(is_locusts_method, [*methods, patches.without_wrapper(DefaultTaskSet, "execute_task")]))
 
 
 class TaskLoop(DefaultTaskSet):
@@ -48,12 +50,17 @@ class TaskLoop(DefaultTaskSet):
         # Whether there is a `wait_time` is asked once: finding it costs as much as calling it.
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
-        task = queue.popleft()
+        task, life = queue.popleft(), life_of(getcurrent())
         while True:
-            if type(task) is FunctionType:
-                task(user)
-            else:
+            if type(task) is not FunctionType or (life is not None and not life.tasks):
                 self.execute_task(task)  # type: ignore[no-untyped-call]
+            elif life is None:
+                task(user)
+            else:  # as in `count_tasks`, without its call
+                life.tasks += 1
+                life.task_runs[task] += 1
+                if (result := task(user)) is not None:
+                    note_result(life, result)
             if not goes_on or not pace.has_yielded or queue or user._state == LOCUST_STATE_STOPPING:
                 return
             seconds = user.wait_time()

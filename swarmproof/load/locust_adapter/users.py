@@ -41,12 +41,6 @@ def was_told_to_stop(greenlet: Any) -> bool:
     return getattr(greenlet, "was_told_to_stop", False)
 
 
-def runs_user(greenlet: Any) -> bool:
-    """Whether this is the greenlet of a user."""
-    user = next(iter(getattr(greenlet, "args", ())), None)
-    return isinstance(user, User) and user.greenlet is greenlet
-
-
 def wait_interruptibly(user: Any, source: Any) -> Any:
     """Return `source.wait()`. Meanwhile the user can be stopped at once, as during think time."""
     if user._state != RUNNING:

@@ -39,7 +39,7 @@ from swarmproof.load.recording.statistics import Statistics, Tally, statistics_o
 from swarmproof.load.timing.pace import end_wait
 from swarmproof.records.measurements import violations
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
-from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
@@ -47,6 +47,7 @@ from swarmproof.records.run.load_kinds import LATE_REPLY
 from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery, Kind
 from swarmproof.records.tracking.stream_life import waiting_since_ns
+from swarmproof.records.tracking.user_life import count_request, life_of, note_request_name
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
 # slow requests needs no better.
@@ -73,7 +74,11 @@ class Recording:
     #: Returns the failure to show instead of a request's, for a client that has advice to add.
     explain: Callable[[RequestFailure], RequestFailure] | None = None
 
-    def __init__(self, environment: Any, request_type: str, url: str, context: Callable[[], dict[str, Any]]) -> None:
+    def __init__(
+        self, environment: Any, request_type: str, url: str, context: Callable[[], dict[str, Any]], class_name: str = ""
+    ) -> None:
+        #: The user class in whose account the requests are counted.
+        self.class_name = class_name
         self.request_type = request_type
         self._environment = environment
         self._url = url
@@ -82,8 +87,15 @@ class Recording:
         self.listeners: list[Any] = listeners_of(environment.events.request)
         self.locust_alone = [listener for listener in self.listeners if _is_locusts_own(listener, environment)]
         self._tallies: dict[str, tuple[Tally, Callable[[int], None], Callable[[int], None], Callable[[int], None]]] = {}
-        self._record = recorder.latency.record
         self.breaker = breaker_of(environment, url)
+
+    @staticmethod
+    def of_user(user: Any, request_type: str, url: str) -> "Recording":
+        return Recording(user.environment, request_type, url, user.context, type(user).__name__)
+
+    def _record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int) -> None:
+        recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome)
+        count_request(life_of(getcurrent()), operation, outcome, self.class_name)
 
     def refuses(self) -> bool:
         """Whether the circuit breaker refuses the call that is about to be made; the refusal is counted then.
@@ -137,14 +149,15 @@ class Recording:
 
     def tally(self, name: str, length: int) -> Tally:
         """The batch of operation `name` with responses of this size."""
-        return self.statistics.tally(*self._row(name), length)
+        return self.statistics.tally(*self._row(name), length, class_name=self.class_name)
 
     def tally_of(self, name: str) -> Any:
         """The batch of operation `name`, and what adds to it: when a request was meant to go, went, was answered."""
         known = self._tallies.get(name)
         if known is not None:
             return known
-        tally = self.statistics.tally(*self._row(name), 0, singly=True)
+        tally = self.statistics.tally(*self._row(name), 0, singly=True, class_name=self.class_name)
+        note_request_name(life_of(getcurrent()), self.operation(name))
         known = (tally, tally.intended.append, tally.call.append, tally.returned.append)
         if tally.name == self._shown(name):  # there is no end to the others
             self._tallies[name] = known
@@ -218,7 +231,9 @@ class Recording:
         self.statistics.flush()  # the success may still be in a batch
         if isinstance(failure, UserCodeRaised):
             self._tell_user_error(failure)
-        fail_afterwards(self._environment.stats, self.request_type, name, return_ns, failure)
+        fail_afterwards(
+            self._environment.stats, self.request_type, name, return_ns, failure, class_name=self.class_name
+        )
 
     def cancelled(self, name: str, intended_ns: int, *, call_ns: int = 0, caller: object = None) -> None:
         """A request whose user was stopped before it ended; `call_ns` if it had been sent."""
@@ -227,7 +242,9 @@ class Recording:
         now_ns = monotonic_ns()
         if caller is None:  # it is the current greenlet, which may be reading the response
             intended_ns = waiting_since_ns(intended_ns, now_ns)
-        recorder.latency.cancelled(self._row(name)[0], intended_ns, max(call_ns, intended_ns), now_ns)
+        operation = self._row(name)[0]
+        count_request(None, operation, CANCELLED, self.class_name)
+        recorder.latency.cancelled(operation, intended_ns, max(call_ns, intended_ns), now_ns)
 
     def interrupted(
         self,

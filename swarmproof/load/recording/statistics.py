@@ -29,6 +29,7 @@ from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.statistics import log_batch
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
+from swarmproof.records.measurements.latency import OK
 from swarmproof.records.recorder import recorder
 
 LOOK_EVERY_S: Final = 0.25
@@ -61,6 +62,7 @@ class Tally:
     """
 
     __slots__ = (
+        "_class_name",
         "_environment",
         "adding",
         "appends",
@@ -75,7 +77,10 @@ class Tally:
         "returned",
     )
 
-    def __init__(self, environment: Any, operation: str, request_type: str, name: str, length: int) -> None:
+    def __init__(
+        self, environment: Any, operation: str, request_type: str, name: str, length: int, *, class_name: str = ""
+    ) -> None:
+        self._class_name = class_name
         self._environment = environment
         self.operation = operation
         self.request_type = request_type
@@ -111,10 +116,15 @@ class Tally:
             for _ in range(counts.pop(0) if counts else 1):
                 recorder.latency.record(self.operation, intended_ns, call_ns, return_ns)
                 responses_ns.append(return_ns - intended_ns)
+        self._count_for_class(len(responses_ns))
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum
             self._environment.stats.log_request(self.request_type, self.name, response_ns / NS_PER_MS, length)
         return len(responses_ns)
+
+    def _count_for_class(self, successes: int) -> None:
+        if self._class_name and successes:
+            recorder.evidence.load.classes[self._class_name].count_request(self.operation, OK, successes)
 
     def parts(self) -> Iterator[None]:
         """Hand on all that was added. The lists stay the same objects, and take what is added between the parts."""
@@ -131,8 +141,10 @@ class Tally:
         call = yield from _as_array(taken[1])
         returned = yield from _as_array(taken[2])
         counts = (yield from _as_array(taken[3])) if taken[3] else None
-        lengths_sum += self.length * (len(returned) if counts is None else int(counts.sum()))
+        successes = len(returned) if counts is None else int(counts.sum())
+        lengths_sum += self.length * successes
         yield from recorder.latency.record_runs_in_parts(self.operation, intended, call, returned, counts)
+        self._count_for_class(successes)
         yield
         statistics = self._environment.stats
         entries = (statistics.total, statistics.entries[(self.name, self.request_type)])
@@ -201,7 +213,7 @@ class Statistics:
 
     def __init__(self, environment: Any) -> None:
         self._environment = environment
-        self._tallies: dict[tuple[str, str, int, bool], Tally] = {}
+        self._tallies: dict[tuple[str, str, int, bool, str], Tally] = {}
         self._looks = 0
         self._batches: deque[Iterator[None]] = deque()  # those that somebody has begun to hand on
         loop = get_hub().loop
@@ -218,12 +230,16 @@ class Statistics:
         environment.events.reset_stats.add_listener(self._on_reset)
         environment.events.spawning_complete.add_listener(self._on_spawned)
 
-    def tally(self, operation: str, request_type: str, name: str, length: int, *, singly: bool = False) -> Tally:
-        """The one of this operation; the same for all connections. `singly`: its `counts` stay empty."""
-        key = (request_type, name, length, singly)
+    def tally(
+        self, operation: str, request_type: str, name: str, length: int, *, singly: bool = False, class_name: str = ""
+    ) -> Tally:
+        """Return the tally that all connections of a user class share. `singly`: its `counts` stay empty."""
+        key = (request_type, name, length, singly, class_name)
         tally = self._tallies.get(key)
         if tally is None:
-            tally = self._tallies[key] = Tally(self._environment, operation, request_type, name, length)
+            tally = self._tallies[key] = Tally(
+                self._environment, operation, request_type, name, length, class_name=class_name
+            )
         return tally
 
     def flush(self) -> None:

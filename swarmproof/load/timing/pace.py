@@ -68,13 +68,15 @@ def _sleep_s() -> float | None:
 class Pace:
     """One caller's clock. `ready_ns`: when it meant to go on."""
 
-    __slots__ = ("_greenlet", "_pause_end_ns", "_resumed_ns", "has_yielded", "ready_ns")
+    __slots__ = ("_greenlet", "_pause_end_ns", "_resumed_ns", "has_yielded", "ready_ns", "returned_ns")
 
     def __init__(self) -> None:
         self._greenlet: Any = None  # whose pauses are told
         self._pause_end_ns = _OPEN_END  # of its last pause since the last reply; 0: it has made none
         self._resumed_ns = _NOT_RUNNING
         self.ready_ns = 0
+        #: When the last request ended; 0 if it could not be sent.
+        self.returned_ns = 0
         self.has_yielded = False  # it has waited for a reply since it thought last
 
     def intended(self) -> int:
@@ -137,7 +139,7 @@ class Pace:
 
     def returned(self, return_ns: int, greenlet: Any = None) -> None:
         """A request has ended. Waiting for it gave all other greenlets their turn. `greenlet`: the current one."""
-        self.ready_ns = return_ns
+        self.ready_ns = self.returned_ns = return_ns
         self._pause_end_ns = 0
         self.has_yielded = True
         if greenlet is None:
@@ -167,6 +169,7 @@ class Pace:
         """
         gevent.sleep(REFUSED_PAUSE_S)
         self.returned(monotonic_ns())
+        self.returned_ns = 0
 
     def release(self) -> None:
         """The task waits for pushes instead of sending, so it must not hold on to an arrival."""

@@ -189,3 +189,4 @@ class _TaskPace(Pace):
     def refused(self) -> None:
         gevent.sleep(0)  # the usual pause would keep the user from its next start
         self.returned(monotonic_ns())
+        self.returned_ns = 0

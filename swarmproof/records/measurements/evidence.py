@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
@@ -38,7 +39,7 @@ USERS_STARTED: Final = "users started"
 USERS_ENDED: Final = "users ended"
 #: Those of `USERS_STARTED` that have left `on_start`, in whatever way.
 USERS_PAST_ON_START: Final = "users past on_start"
-#: Those that an exception ended.
+#: Those that an exception ended, in the runs of releases without an account of the load.
 USERS_DIED: Final = "users died"
 #: How often a user asked to end the load, and how many processes completed their `--iterations`.
 QUITS: Final = "quits"
@@ -213,6 +214,7 @@ class Evidence:
         #: were quiet, and how many connections they attempted. It tells why a request name fell silent.
         self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
         self.streams = StreamWaits()
+        self.load = LoadAccount()
         self._taken: dict[str, set[str]] = {}
 
     def note_role(self, operation: str, role: Role) -> None:
@@ -385,6 +387,8 @@ class Evidence:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
         if streams := self.streams.take():
             taken["streams"] = streams
+        if load := self.load.take():
+            taken["load"] = load
         if self.last_writes:
             taken["last_writes"], self.last_writes = self.last_writes, {}
         if self.script_errors:
@@ -420,6 +424,7 @@ class Evidence:
             seconds = taken.get("activity", {}).get(key, {})
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.streams.add(taken.get("streams", {}), shift_s)
+        self.load.add(taken.get("load", {}), shift_s)
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))

@@ -154,6 +154,8 @@ class LatencyStore:
         self._untimed_totals: Counter[str] = Counter()
         #: By operation, the requests without a response that the script called successes.
         self.without_response: Counter[str] = Counter()
+        #: By the name of each process, how many requests its file holds. Only `load` fills it.
+        self.by_process: Counter[str] = Counter()
         #: False for the records of releases up to 0.2.0.
         self.has_bursts = True
         #: What the processes know of themselves.
@@ -186,6 +188,7 @@ class LatencyStore:
                 try:
                     for delta, share in deltas_with_share(path):
                         store.add(delta)
+                        store.by_process[path.stem] += requests_in(delta)
                         advance(_READING, (done + share) / len(paths))
                         if pause is not None:
                             pause()
@@ -520,6 +523,11 @@ class LatencyStore:
     def _totals_of(self, operation: str | None) -> list[Total]:
         names = self._names(operation)
         return [totals[name] for totals in (self._totals, self._unanswered) for name in names if name in totals]
+
+
+def requests_in(delta: Delta) -> int:
+    """Count the requests of a delta, whatever their outcome."""
+    return sum(sum(outcomes) for seconds in delta["operations"].values() for outcomes, *_ in seconds.values())
 
 
 def read_deltas(path: Path) -> Iterator[Delta]:

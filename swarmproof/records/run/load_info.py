@@ -25,6 +25,16 @@ class WorkerClock(JsonRecord):
     shared: bool = False
 
 
+class WorkerCount(JsonRecord):
+    """What Locust counted for one worker."""
+
+    #: The name of its record files; "" if it recorded nothing.
+    process: str = ""
+    #: The most users that it reported.
+    users: int = 0
+    requests: int = 0
+
+
 class CrossCheck(JsonRecord):
     """The cross-check of a closed load: rate × (response time + think time) must equal the number of lanes."""
 
@@ -131,6 +141,8 @@ class LoadInfo(JsonRecord):
     #: The missed threshold that ended the load early.
     aborted: str = ""
     ended_by_script: bool = False
+    #: Whether Locust was still starting users when the load ended.
+    was_spawning: bool = False
     #: Why a worker could not reach the targets.
     unreachable: str = ""
     #: The exit code that the locustfile set; Locust passes any value on to `sys.exit`.
@@ -138,6 +150,7 @@ class LoadInfo(JsonRecord):
     locust_exit: LocustExit | None = None
 
     # Workers.
+    worker_counts: Mapping[str, WorkerCount] = EMPTY
     lost_workers: Sequence[str] = ()
     returned_workers: Sequence[str] = ()
     #: Lost workers whose last operations are in no file of the run.

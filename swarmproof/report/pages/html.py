@@ -29,6 +29,7 @@ from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.ledgers import ledger_section
+from swarmproof.report.topics.load_account import account_tables, user_series
 from swarmproof.report.topics.metrics import metric_series, metric_table
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.topics.services import service_series, services_section
@@ -61,6 +62,7 @@ def render_html(contents: Contents) -> str:
         data["services"] = service_series(contents.services)
     if metrics := metric_series(contents.latency.metrics, zero_of(contents)):
         data["metrics"] = metrics
+    data["users"] = user_series(contents, zero_of(contents))
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
     remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
     return render(
@@ -83,6 +85,7 @@ def render_html(contents: Contents) -> str:
         ledgers=ledger_section(verdict),
         faults_section=faults_section(contents),
         services_section=services_section(contents),
+        account=account_tables(contents),
         columns=COLUMNS,
         latencies=latency_tables(contents.latency),
         metric_columns=metric_columns,

@@ -7,6 +7,8 @@ const plain = text => text.replace(/&/g, "&amp;").replace(/</g, "&lt;");
 const duration = v => v === null ? "" : v < 1 ? `${Math.round(v * 1000)} us` : v < 1000 ? `${+v.toPrecision(3)} ms`
   : `${(v / 1000).toFixed(2)} s`;
 const FONT = "system-ui,-apple-system,Segoe UI,sans-serif";
+const HUES = ["--blue", "--orange", "--valid", "#c266a7", "--unknown", "--grey", "#8672e0"];
+const seriesColour = place => css(HUES[place % HUES.length]) || HUES[place % HUES.length];
 const options = {responsive: true, displaylogo: false, displayModeBar: false, showTips: false};
 
 const span = Object.values(data.series)[0]?.t ?? [];

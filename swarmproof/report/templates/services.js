@@ -1,11 +1,10 @@
 // CPU and memory of the services, with the time axis and fault bands of charts.js.
 "use strict";
 function drawServices() {
-  const hues = [css("--blue"), css("--orange"), css("--valid"), "#c266a7", css("--unknown"), css("--grey"), "#8672e0"];
   const dashes = ["solid", "dash", "dot", "dashdot"];
   for (const [id, unit] of [["cpu", "%"], ["memory", " MiB"]]) {
     const traces = data.services.flatMap((service, place) => {
-      const color = hues[place % hues.length], dash = dashes[Math.floor(place / hues.length) % dashes.length];
+      const color = seriesColour(place), dash = dashes[Math.floor(place / HUES.length) % dashes.length];
       const shared = {name: plain(service.name), legendgroup: String(place)};
       return [{...shared, x: service.t, y: service[id], mode: service.t.length > 1 ? "lines" : "markers",
         line: {color, dash, width: 1.6, shape: "hv"}, hovertemplate: "%{y:,.1f}"},

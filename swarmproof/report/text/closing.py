@@ -12,7 +12,8 @@ from swarmproof.report.summary import Summary
 from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, generator_texts
 from swarmproof.report.text.names import with_short_names
 from swarmproof.report.topics.clients import clients_text
-from swarmproof.report.topics.remarks import Remark, dead_users, remarks_of
+from swarmproof.report.topics.load_account import load_summary
+from swarmproof.report.topics.remarks import Remark, remarks_of
 
 #: At most 15 lines follow the table, of which two are empty.
 MAX_LINES: Final = 13
@@ -56,7 +57,7 @@ def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = Fal
 
 def load_test_lines(contents: Contents, records: str) -> list[Line]:
     """The same for a load test under plain Locust, which has no verdict and so no check of its generator."""
-    remarks = [Remark("clients", clients_text(contents, Value.NOT_ASKED)), Remark("users", dead_users(contents))]
+    remarks = [Remark("clients", clients_text(contents, Value.NOT_ASKED)), Remark("users", load_summary(contents))]
     remarks += remarks_of(contents, contents.result)
     stated = {remark.text for remark in remarks}
     remarks += [Remark("load", text) for text in generator_texts(contents.load) if text not in stated]

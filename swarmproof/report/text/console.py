@@ -34,6 +34,7 @@ from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.deploys import deploy_lines
 from swarmproof.report.topics.ledgers import ledger_lines
+from swarmproof.report.topics.load_account import account_lines
 from swarmproof.report.topics.logs import with_log_path
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.report.topics.table import console_table
@@ -105,6 +106,7 @@ def detail_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:
     lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
     lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.stored)]
+    lines += [("", labelled(label, text)) for label, text in account_lines(contents)]
     lines += load_lines(contents.load)
     lines += reply_lines(contents.violations)
     lines += threshold_lines(contents.stored.check("thresholds"))

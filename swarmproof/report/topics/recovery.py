@@ -5,6 +5,7 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.observations.rules import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.run.faults import FaultRecord
@@ -45,7 +46,10 @@ def recovery_text(contents: Contents) -> str:
     length = at_most(time.after_s)
     if time.at_least_s and 0 < time.at_least_s < time.after_s - _RANGE_S:
         length = f"{math.floor(time.at_least_s * 10) / 10} to {length}"
-    text = f"{'the requests' if time.too_rare else 'every request'} worked again after {length}"
+    which = "the requests" if time.too_rare else "every request"
+    if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
+        which = "the requests that had worked before"
+    text = f"{which} worked again after {length}"
     if not time.after_s:
         text = "the clients saw no outage"
     elif faults[1:]:

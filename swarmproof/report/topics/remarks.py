@@ -9,7 +9,6 @@ from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
 from swarmproof.judge.observations.rules import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
-from swarmproof.records.measurements.evidence import USERS_DIED
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
@@ -53,14 +52,6 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         for place, text in enumerate(dict.fromkeys(filter(None, found)))
     ]
     return [remark for _, remark in sorted(ranked, key=lambda pair: pair[0])]
-
-
-def dead_users(contents: Contents) -> str:
-    """Such as `9 of 20 users died of an exception`; "" if none did."""
-    if not (died := contents.latency.evidence.activity[USERS_DIED].total()):
-        return ""
-    users = int(contents.info.load.users or 0)  # a load shape has no such number, and replaces the dead
-    return f"{f'{count(died)} of ' if died <= users else ''}{some(max(died, users), 'user')} died of an exception"
 
 
 def was_often_overloaded(contents: Contents) -> bool:
@@ -113,10 +104,10 @@ def _failed_requests(load: LoadInfo, shown: int) -> list[str]:
 
 
 def _are_exceptions_from_faults(contents: Contents) -> bool:
-    """Whether each only repeats a request that a fault broke, as `.json()` does, and no user died of it."""
+    """Whether each only repeats a request that a fault broke, as `.json()` does."""
     raised = sum(what.count for what in contents.latency.evidence.raised.values())
     excused = contents.stored.check("user code").facts.after_requests_broken_by_faults
-    return 0 < raised <= excused and not dead_users(contents)
+    return 0 < raised <= excused
 
 
 def _exceptions(load: LoadInfo) -> str:

@@ -7,11 +7,11 @@ from typing import Final
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
-from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
+from swarmproof.judge.observations.rules import DEFAULT_RULE, FAILED_REQUESTS, RULES
 from swarmproof.judge.questions import DATA
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.recovery import injected, recovery_time
-from swarmproof.report.topics.remarks import dead_users, was_often_overloaded
+from swarmproof.report.topics.remarks import was_often_overloaded
 
 #: A suggested limit leaves room for the differences between runs.
 _MARGIN: Final = 1.5
@@ -19,9 +19,9 @@ _MARGIN: Final = 1.5
 
 def suggestion(contents: Contents, decision: Decision) -> str:
     if decision.noted:
-        return _for_observation(decision.noted[0])  # the one in the headline
-    if dead_users(contents):
-        return "handle failed requests in on_start, so that all users keep running"
+        # The first is in the headline. Failures that no limit covers must not hide behind it.
+        failures = [finding for finding in decision.noted[1:] if finding.kind == FAILED_REQUESTS]
+        return "; ".join(map(_for_observation, [decision.noted[0], *failures[:1]]))
     if was_often_overloaded(contents):
         return f"for reliable response times, {remedy_for_lag(contents.info.load)}"
     return "; ".join([_for_failures(contents), *_unasked(contents, decision)])

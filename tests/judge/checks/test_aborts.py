@@ -2,7 +2,8 @@
 
 import pytest
 
-from swarmproof.judge.checks import generator
+from swarmproof.judge.checks.load.early_ends import observations_of_load
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from tests.judge.outages.test_impact import Load, between
 
@@ -17,7 +18,7 @@ def ended(fails_s=(0, 0), faults=(), **facts):
 
 
 def rulings(case):
-    return [(ruling.kind, ruling.effect) for ruling in generator.check(case).rulings]
+    return [(ruling.kind, ruling.effect) for ruling in Accounting(case).rule_on(observations_of_load(case))]
 
 
 @pytest.mark.parametrize(

@@ -153,7 +153,7 @@ def test_a_fault_does_not_explain_a_name_that_never_works(tmp_path):
         if at_ns > NOW + 4 * S:
             recorder.record("GET /pay", at_ns, at_ns, at_ns + 1000, FAILED)
     run = a_run(tmp_path, recorder, is_faulty=True, load={"start_ns": NOW, "end_ns": NOW + 10 * S})
-    assert ("GET /pay", "noted") in [(one["subject"], one["effect"]) for one in judge(run).to_json()["observations"]]
+    assert ("GET /pay", "unknown") in [(one["subject"], one["effect"]) for one in judge(run).to_json()["observations"]]
 
 
 @pytest.mark.parametrize(("from_s", "to_s", "shown_s"), [(6, 35, 25), (6, 9, 9), (30, 35, 30)])

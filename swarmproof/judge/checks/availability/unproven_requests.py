@@ -1,14 +1,13 @@
-"""Requests that hang or fail without having worked steadily before, so that no timeline shows an outage for them."""
+"""Requests that hang without having worked steadily before, so that no timeline shows an outage for them."""
 
 import math
 from collections.abc import Iterator
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.observations.rules import FAILED_REQUESTS, OPEN_OUTAGE, UNANSWERED_REQUESTS
+from swarmproof.judge.observations.rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.outages.detection import RELAPSE_S
-from swarmproof.judge.outages.incidents import LEAST_FAILURES
-from swarmproof.judge.verdict import grouped, plural
+from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import Abandoned, LatencyStore
 from swarmproof.records.run.load_kinds import UNFINISHED_BODY
 from swarmproof.records.run.observations import Observation
@@ -37,16 +36,3 @@ def _longest_wait(case: Case, latency: LatencyStore, waits: list[Abandoned]) -> 
     # The check `liveness` reports the names that had worked before a fault.
     kind = OPEN_OUTAGE if is_total and not any(impact.unrecovered for impact in case.impacts) else UNANSWERED_REQUESTS
     return Observation(kind, name, text, int(longest.begin_s * NS_PER_S), int(longest.end_s * NS_PER_S))
-
-
-def never_worked(case: Case, latency: LatencyStore, names: list[str]) -> Iterator[Observation]:
-    """Report those of `names` that only failed, also at the end and after the last heal, which no fault explains."""
-    healed = [fault.healed_ns for fault in case.fault_periods]
-    if not healed or None in healed:
-        return  # without a fault, they are among the failed requests
-    since_s = max(int(latency.span().end_s) - 2, *((at_ns or 0) // NS_PER_S + RELAPSE_S for at_ns in healed))
-    for name in names:
-        ok, failed, *_ = latency.outcomes(name)
-        is_failing = not ok and failed >= LEAST_FAILURES and latency.outcomes(name, since_s)[1]
-        if is_failing and not latency.evidence.is_connection_attempt(name):
-            yield Observation(FAILED_REQUESTS, name, f"all {grouped(failed)} requests of {name} failed")

@@ -94,11 +94,21 @@ def _was_stopped_before_its_fault(case: "Case", limit: Limit) -> bool:
 def limited_failures(case: "Case") -> set[str | None]:
     """Return the request names whose failures a threshold limits after the warm-up; None stands for all names."""
     return {
-        names.find_request(case.latency or LatencyStore(), limit.operation) or limit.operation
+        name for name, limit in _failure_limits(case) if (limit.value < 1 if limit.is_upper else not limit.holds(0))
+    }
+
+
+def accepted_failures(case: "Case") -> set[str | None]:
+    """Return the request names whose `fail_ratio` threshold was met; None stands for all names."""
+    return {name for name, limit in _failure_limits(case) if _result_of(case, limit).holds}
+
+
+def _failure_limits(case: "Case") -> list[tuple[str | None, Limit]]:
+    return [
+        (names.find_request(case.latency or LatencyStore(), limit.operation) or limit.operation, limit)
         for limit in limits.stored_limits(case.info.all_thresholds)
         if isinstance(limit, Limit) and limit.metric == "fail_ratio" and limit.phase is None
-        if (limit.value < 1 if limit.is_upper else not limit.holds(0))
-    }
+    ]
 
 
 def limits_of(facts: dict[str, Any]) -> dict[str, str]:

@@ -7,7 +7,7 @@ size of its earlier reports.
 
 from typing import Any
 
-from swarmproof.records.measurements.latency import Delta, LatencyStore
+from swarmproof.records.measurements.latency import Delta, LatencyStore, requests_in
 from swarmproof.records.run.load_info import LoadInfo
 
 
@@ -23,9 +23,7 @@ class Unreported:
 
     def heard(self, worker: str, deltas: list[Delta]) -> None:
         """Note how many requests a report from `worker` contained."""
-        operations = [seconds for delta in deltas for seconds in delta["operations"].values()]
-        count = sum(sum(outcomes) for seconds in operations for outcomes, *_ in seconds.values())
-        self._reports.setdefault(worker, []).append(count)
+        self._reports.setdefault(worker, []).append(sum(map(requests_in, deltas)))
 
     def reset(self) -> None:
         """Note that Locust's statistics were reset, after which reports and files cannot be compared."""

@@ -35,6 +35,8 @@ class LoadEnd:
     is_by_script: bool = False
     #: After the last stage of the rate, or by the supervisor.
     is_planned: bool = False
+    #: Whether Locust has started all users.
+    has_spawned: bool = False
 
     def note_stopping(self, run: RunDirectory | None, start_ns: int, *, is_quitting: bool) -> None:
         """Call it in the greenlet that stops the test. After a signal, Locust announces `is_quitting` before that."""

@@ -301,7 +301,9 @@ class Commander(RunExtension):
         gevent.spawn(runner.stop if self.environment.web_ui else runner.quit)
 
     def _on_hello(self, msg: Any, **_: Any) -> None:
-        self._workers.note_hello(msg.node_id, has_files_here=msg.data.get("is_remote") is False)
+        self._workers.note_hello(
+            msg.node_id, str(msg.data.get("process", "")), has_files_here=msg.data.get("is_remote") is False
+        )
         if (ports := msg.data.get("unreachable_ports")) and not self._ending.unreachable:
             self._ending.unreachable = (
                 f"worker {msg.node_id} is on another machine and cannot reach the targets on loopback "
@@ -321,6 +323,7 @@ class Commander(RunExtension):
     def _on_spawned(self, **_: Any) -> None:
         if self.run and self.environment.reset_stats and not (self._is_warming_up or self._ending.stopping_ns):
             self._on_reset_stats()  # Locust resets after every change of the users
+        self._ending.has_spawned |= not self._ending.stopping_ns
         super()._on_spawned()
 
     def end_warm_up(self) -> None:
@@ -519,6 +522,7 @@ class Commander(RunExtension):
             load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(environment.open_load_due()))
         load |= LoadInfo(
             ended_by_script=self._ending.is_by_script and not lost,
+            was_spawning=not self._ending.has_spawned,
             unreachable=self._ending.unreachable,
             chosen_exit_code=self.chosen_exit_code if is_last else None,
         ).without_empty()

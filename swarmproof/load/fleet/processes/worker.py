@@ -42,6 +42,7 @@ class Worker(RunExtension):
         super().__init__(environment, Loading(environment, self._ship))
         self._process = ""
         self._has_ended = False
+        self._requests_before = 0  # of `test_start` listeners: Locust has counted them before the recording began
         self._exit_code = 0  # set by the locustfile during a test, and passed on to the master
         self._shipper: Shipper | None = None
         self._master_watch = MasterWatch("")
@@ -79,8 +80,12 @@ class Worker(RunExtension):
         self._shipper.directory = directory
         self._master_watch = MasterWatch(getattr(options, "run_master", ""))
         self.loading.start(directory, process)
-        self._process = process
-        hello = {"is_remote": self._shipper.is_remote, "unreachable_ports": unreachable_ports(self.environment)}
+        self._process, self._requests_before = process, self.environment.stats.total.num_requests
+        hello = {
+            "process": process,
+            "is_remote": self._shipper.is_remote,
+            "unreachable_ports": unreachable_ports(self.environment),
+        }
         self.environment.runner.send_message(HELLO, hello)
         return True
 
@@ -112,7 +117,9 @@ class Worker(RunExtension):
             self.loading.flush()
             wants_receipt = self._has_ended and self._shipper.is_behind
             self._receipts.awaited += wants_receipt
+            counted, self._requests_before = max(0, data["stats_total"]["num_requests"] - self._requests_before), 0
             data[REPORT_KEY] = self._shipper.take() | {
+                "counted": 0 if self._has_ended else counted,
                 "health": self.loading.probe.take(),
                 "offered": recorder.offered.take(),
                 "little": self.loading.little.take(),

@@ -4,12 +4,15 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
+from locust.runners import STATE_MISSING
+
 from swarmproof.load.fleet.distributed import clock_offsets
 from swarmproof.load.fleet.distributed.last_reports import Outstanding, wait_for_last_reports
 from swarmproof.load.fleet.distributed.lost_requests import Unreported
 from swarmproof.load.fleet.distributed.lost_workers import LostWorkers
 from swarmproof.load.fleet.distributed.receipts import RECEIPT
 from swarmproof.load.fleet.distributed.record_transfer import REPORT_KEY, RESEND, Receiver
+from swarmproof.load.fleet.distributed.worker_counts import WorkerCounts
 from swarmproof.records.measurements.latency import Delta, LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run_directory import RunDirectory
@@ -29,6 +32,7 @@ class WorkerReports:
         self._outstanding = Outstanding()
         self._recording: set[str] = set()  # workers that have begun this test, and not sent their last report
         self._clocks = clock_offsets.attach(runner, str)
+        self._counts = WorkerCounts()
         self.unreported = Unreported()
 
     @property
@@ -39,6 +43,7 @@ class WorkerReports:
         """Put the previous test away. Reports are ignored until `receive_into`."""
         self._receiver, self._outstanding = None, Outstanding()
         self._recording = set()
+        self._counts = WorkerCounts()
         self._losses.start()
         self.unreported.start()
 
@@ -48,10 +53,14 @@ class WorkerReports:
             self._clocks.start(run)
 
     def look(self) -> None:
-        """Notice the workers that have gone missing."""
+        """Notice the workers that have gone missing, and those that have users."""
         self._losses.look()
+        for client in self._runner.clients.all if self._receiver else ():
+            if client.state != STATE_MISSING:
+                self._counts.note_users(client.id, client.user_count)
 
-    def note_hello(self, worker: str, *, has_files_here: bool) -> None:
+    def note_hello(self, worker: str, process: str, *, has_files_here: bool) -> None:
+        self._counts.note_recording(worker, process)
         if has_files_here:
             self._losses.has_files_here(worker)
         self._recording.add(worker)
@@ -60,9 +69,12 @@ class WorkerReports:
     def receive(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
         """The listener of Locust's `worker_report`."""
         report, receiver = data.get(REPORT_KEY), self._receiver
+        if receiver and (not report or receiver.is_current(report)):
+            self._counts.note_statistics(client_id, data)
         if not report or not receiver or not receiver.is_current(report):
             return
         try:
+            self._counts.note_recording(client_id, str(report["process"]), int(report.get("counted", 0)))
             deltas = receiver.accept(report)
             for delta in deltas:
                 self._add(delta)
@@ -110,4 +122,4 @@ class WorkerReports:
         info = LoadInfo.from_json(self._losses.facts() | (self._clocks.facts() if self._clocks else {}))
         if lost := list(info.lost_workers):
             info |= LoadInfo.from_json(self.unreported.facts(reported, recorded(), lost, list(info.unsalvaged_workers)))
-        return info
+        return info | LoadInfo(worker_counts=self._counts.by_worker()).without_empty()

@@ -37,10 +37,8 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_greenlets,
     watch_threads,
 )
-from swarmproof.load.locust_adapter.users import runs_user
 from swarmproof.load.recording.raised_calls import unreported_failure
-from swarmproof.records.measurements.evidence import USERS_DIED, Evidence, Place
-from swarmproof.records.recorder import recorder
+from swarmproof.records.measurements.evidence import Evidence, Place
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
 _MAX_PENDING: Final = 2_000
@@ -103,9 +101,6 @@ class BackgroundErrors:
         """Note an exception that has ended something. Without `holder`, it cannot be fetched."""
         if not isinstance(error, Exception | gevent.Timeout) or isinstance(error, ENDINGS):
             return
-        is_in_on_stop = isinstance(error.__context__, (*ENDINGS, gevent.GreenletExit))
-        if runs_user(holder) and not is_in_on_stop:
-            recorder.evidence.count_activity(USERS_DIED, 1)
         try:
             held: Callable[[], Any] = weakref.ref(holder)
         except TypeError:  # None; or a job of gevent's thread pool, whose result is not at hand

@@ -27,11 +27,12 @@ from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.load.recording.raised_calls import mark_failure_reported
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
-from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import waiting_since_ns
+from swarmproof.records.tracking.user_life import UserLife, count_request, life_of
 
 #: The error of a duration that was converted to float milliseconds and back.
 _ROUNDING_NS: Final = 1_000
@@ -88,6 +89,7 @@ class OthersRequests:
         if not in_on_stop:
             note_activity(now_ns)
         if _was_recorded(f"{request_type} {name}", took_ns):
+            count_request(life_of(getcurrent()), f"{request_type} {name}", FAILED if exception else OK)
             return
         operation = recorder.names.operation(request_type, name)
         if not isinstance(response, _LOCUST_RESPONSES):
@@ -98,6 +100,7 @@ class OthersRequests:
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
             recorder.latency.cancelled(operation, since_ns - note_request(getcurrent(), since_ns), since_ns, now_ns)
             recorder.latency.newest = None
+            count_request(life_of(getcurrent()), operation, CANCELLED)
             return
         note_loss(getcurrent(), now_ns if exception else None)
         if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
@@ -119,8 +122,8 @@ class LoggedRequests:
     """
 
     def __init__(self, stats: Any) -> None:
-        self._requests: list[tuple[str, int | None, int, int]] = []
-        self._errors: Counter[str] = Counter()
+        self._requests: list[tuple[str, int | None, int, int, UserLife | None]] = []
+        self._errors: Counter[tuple[str, UserLife | None]] = Counter()
         self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
         recorder.gatherers.add(self)
 
@@ -135,16 +138,18 @@ class LoggedRequests:
         if not caller:
             self._schedule()
             late_ns = take_lateness_ns(getcurrent(), took_ns, now_ns)
-            self._requests.append((f"{method} {name}", took_ns, now_ns, late_ns))
+            self._requests.append((f"{method} {name}", took_ns, now_ns, late_ns, life_of(getcurrent())))
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
         self._log_error(method, row_name, renamed_error(error, name, row_name))
         if not _recording_caller(sys._getframe(1)):
             self._schedule()
-            self._errors[f"{method} {row_name}"] += 1
+            self._errors[f"{method} {row_name}", life_of(getcurrent())] += 1
             mark_failure_reported(error)
             note_failure(getcurrent(), time.monotonic_ns())
+            if life := life_of(getcurrent()):  # the user may stop before the calls are paired
+                life.note_failed_request(f"{method} {row_name}")
 
     def parts(self) -> Iterator[None]:
         """Record the pending calls now. The recorder calls this before it flushes."""
@@ -158,12 +163,14 @@ class LoggedRequests:
 
     def _record(self) -> None:
         requests, errors, self._requests, self._errors = self._requests, self._errors, [], Counter()
-        unpaired = errors - Counter(operation for operation, *_ in requests)
-        requests += [(operation, None, time.monotonic_ns(), 0) for operation in unpaired.elements()]
-        for operation, took_ns, return_ns, late_ns in requests:
+        unpaired = errors - Counter((operation, life) for operation, *_, life in requests)
+        requests += [(operation, None, time.monotonic_ns(), 0, life) for operation, life in unpaired.elements()]
+        for operation, took_ns, return_ns, late_ns, life in requests:
             recorder.evidence.custom.add(operation)
-            record_request(operation, took_ns, return_ns, FAILED if errors[operation] > 0 else OK, late_ns)
-            errors[operation] -= 1
+            outcome = FAILED if errors[operation, life] > 0 else OK
+            record_request(operation, took_ns, return_ns, outcome, late_ns)
+            count_request(life, operation, outcome)
+            errors[operation, life] -= 1
 
 
 def _recording_caller(caller: FrameType | None) -> str:

@@ -11,16 +11,22 @@ from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.logs import observe_log_records
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.user_life import note_error
 
 #: How iterators, lists and queues say that the test data is used up.
 _EXHAUSTED: Final = (StopIteration, LookupError, queue.Empty)
+
+
+def is_error(handled: BaseException | None) -> bool:
+    """Whether a script that stops while it handles this exception has given up."""
+    return isinstance(handled, Exception) and not isinstance(handled, (*_EXHAUSTED, *ENDINGS))
 
 
 def note_quit(handled: BaseException | None) -> None:
     """The script asks to end the load, while it handles this exception."""
     if _is_loading():
         recorder.evidence.count_activity(QUITS, 1)
-        if isinstance(handled, Exception) and not isinstance(handled, (*_EXHAUSTED, *ENDINGS)):
+        if is_error(handled):
             recorder.evidence.note_script_error(f"{type(handled).__name__}: {handled}")
 
 
@@ -42,6 +48,7 @@ def _note_logged_error(record: logging.LogRecord) -> None:
         with contextlib.suppress(Exception):  # logging reports a wrong format itself
             message = record.getMessage()
         recorder.evidence.note_script_error(message)
+        note_error(message)
 
 
 def _is_loading() -> bool:

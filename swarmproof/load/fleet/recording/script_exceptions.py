@@ -19,11 +19,12 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.own_options import own_option
 from swarmproof.load.recording.raised_calls import unreported_failure
-from swarmproof.records.measurements.evidence import BROKEN_CALLS, CallFailure, Evidence, Place, loss_of
+from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.tracking.lineage import last_failure_ns, lineage, note_failure
 from swarmproof.records.tracking.stream_life import is_counted
+from swarmproof.records.tracking.user_life import count_raised_call, life_of
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.answering import error_listeners
 
@@ -68,6 +69,8 @@ def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, 
         failure = CallFailure.TIMEOUT  # a library that keeps its own deadline raises no TimeoutError
     if failure in BROKEN_CALLS:
         note_failure(greenlet, now_ns)  # later tasks may lack its result
+    if failure in UNREPORTED:
+        count_raised_call(life_of(greenlet), exception)
     return (failure, now_ns // NS_PER_S) if failure else None
 
 

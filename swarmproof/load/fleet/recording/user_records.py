@@ -10,6 +10,7 @@ from swarmproof.load.fleet.recording.destinations import Destinations
 from swarmproof.load.fleet.recording.generator_health import HealthProbe
 from swarmproof.load.fleet.recording.littles_law import LittlesLaw, lanes_of
 from swarmproof.load.fleet.recording.measured_period import MeasuredPeriod
+from swarmproof.load.fleet.recording.user_census import UserCensus
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import Delta
@@ -35,11 +36,13 @@ class Loading:
         self._written: list[Delta] = []  # in the files, but not yet passed to `add`
         self._stopping_ns = 0
         self._destinations = Destinations()
+        self._census = UserCensus(environment)
 
     def start(self, directory: Path, process: str) -> None:
         """Start recording into the run directory `directory`, in files named after `process`."""
         self._stopping_ns = 0
         recorder.start(directory, process)
+        self._census.start()
         if own_option(self._environment.parsed_options, "busy_poll", False):
             self.busy_poll.start()
         if is_planned(self._environment.parsed_options):
@@ -50,6 +53,7 @@ class Loading:
     def stopping(self, now_ns: int) -> None:
         """Note when the users were told to stop. Waiting after the stop timeout is not the server's latency."""
         self._stopping_ns = now_ns
+        self._census.stopping()
         self._destinations.stop()
         recorder.latency.stopped_ns = now_ns + int((self._environment.stop_timeout or 0.0) * 1e9)
 
@@ -62,6 +66,7 @@ class Loading:
         yield from recorder.metrics.parts()
         yield
         self._destinations.report(recorder.evidence)
+        self._census.report()
         self._written.append(recorder.flush())
         yield
         self._add_up()

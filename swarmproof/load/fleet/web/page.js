@@ -47,7 +47,7 @@ function tiles() {
   setText($("setting"), [data.offered && `Offered: ${data.offered}`, leaders && `Leader: ${leaders}`].filter(Boolean).join(" · "));
 }
 
-const ANSWER_CLASS = { yes: "good", no: "bad", unknown: "doubtful" };
+const ANSWER_CLASS = { yes: "good", "yes, but": "doubtful", no: "bad", unknown: "doubtful" };
 
 function answers() {
   const lines = data.standing.answers, box = $("answers");

@@ -5,8 +5,11 @@ import sys
 import time
 from typing import Any, Final
 
+from gevent import getcurrent
+
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import RESENT_REQUEST, UNFINISHED_BODY
+from swarmproof.records.tracking.user_life import count_late_failure, life_of
 
 #: No server gives up on an idle connection sooner than this.
 _IDLE_FROM_NS: Final = 100_000_000
@@ -53,7 +56,11 @@ def observe_unfinished_body(operation: str, waited_ns: int) -> None:
         recorder.evidence.observe(UNFINISHED_BODY, operation, text)
 
 
-def fail_afterwards(stats: Any, method: str, name: str, return_ns: int, error: Exception) -> None:
+def fail_afterwards(
+    stats: Any, method: str, name: str, return_ns: int, error: Exception, *, class_name: str = ""
+) -> None:
     """Turn a request that was recorded as a success at `return_ns` into one that has failed now."""
     stats.log_error(method, name, error)
-    recorder.latency.fail_afterwards(recorder.names.operation(method, name), return_ns, time.monotonic_ns())
+    operation = recorder.names.operation(method, name)
+    recorder.latency.fail_afterwards(operation, return_ns, time.monotonic_ns())
+    count_late_failure(life_of(getcurrent()), operation, class_name)

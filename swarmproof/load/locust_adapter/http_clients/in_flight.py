@@ -39,6 +39,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.stream_life import leave_all, never_began
+from swarmproof.records.tracking.user_life import USER_LIFE, count_request, life_of
 
 #: A response time that the histograms would store as 0 means, like None, that the event was not timed.
 _LEAST_TIME_NS = 1_000
@@ -106,6 +107,7 @@ def _cancel(greenlet: Any) -> None:
         operation = request.operation()
         recorder.evidence.heard.add(operation)
         due_ns = request.call_ns - note_request(greenlet, request.call_ns)
+        count_request(life_of(greenlet), operation, CANCELLED)
         recorder.latency.cancelled(operation, due_ns, request.call_ns, time.monotonic_ns())
 
 
@@ -251,11 +253,16 @@ def _record(response: Any, outcome: int, return_ns: int = 0) -> None:
 def record_request(
     operation: str, took_ns: int | None, return_ns: int, outcome: int, late_ns: int | None = None
 ) -> None:
-    """Record a request of a client that does not record its own. `late_ns`: of its task, if that was taken earlier."""
+    """Record a request of a client that does not record its own.
+
+    A caller outside the request's greenlet passes `late_ns`, the lateness of its task, and calls `count_request`.
+    """
+    greenlet = getcurrent()
     if late_ns is None:
-        late_ns = take_lateness_ns(getcurrent(), took_ns, return_ns)
+        late_ns = take_lateness_ns(greenlet, took_ns, return_ns)
+        count_request(getattr(greenlet, USER_LIFE, None), operation, outcome)
     recorder.evidence.heard.add(operation)
-    getcurrent().last_success = (operation, return_ns) if outcome == OK else None
+    greenlet.last_success = (operation, return_ns) if outcome == OK else None
     if took_ns is None or took_ns < _LEAST_TIME_NS:
         recorder.latency.record_untimed(operation, return_ns, outcome)
     else:

@@ -2,27 +2,27 @@
 
 import contextlib
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.load.aborts import error_before_end
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.evidence import QUITS
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.rates import parse_stages
 from swarmproof.records.run.load_kinds import ABORTED_LOAD, BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import BY_HAND, SCRIPT
-
-if TYPE_CHECKING:
-    from swarmproof.judge.case import Case
 
 #: Locust's timer starts before the load does, and the users are seen only once a second.
 _EARLY_BY_S: Final = 2.0
 _ENDED_BY: Final = {BY_HAND: "the run was stopped by hand", SCRIPT: "the script or its users ended the run"}
 
 
-def observations_of_load(case: "Case") -> Iterator[Observation]:
+def observations_of_load(case: Case) -> Iterator[Observation]:
     """Derive them from run.json and the evidence of the load processes."""
     if text := _abort(case):
         yield Observation(ABORTED_LOAD, "", text)
@@ -38,11 +38,11 @@ def observations_of_load(case: "Case") -> Iterator[Observation]:
             yield Observation(UNTIMED_EVENTS, "", describe_unconfirmed(period_s))
 
 
-def _abort(case: "Case") -> str:
+def _abort(case: Case) -> str:
     """Describe how the script gave up, if it did."""
-    from swarmproof.judge.checks.aborts import error_before_end  # Locust's processes must not import the histories
-
     load, is_by_hand = case.info.load, case.info.interrupted or case.info.ending.cause == BY_HAND
+    if case.latency and case.latency.evidence.load.classes and not _has_quit(case, case.latency):
+        return ""  # the account shows why each user ended
     end = "" if is_by_hand else _early_end(case)
     if not end and case.latency is not None and (quits := case.latency.evidence.activity[QUITS]):
         # There is no run time, as with a load shape, or other workers went on.
@@ -52,7 +52,13 @@ def _abort(case: "Case") -> str:
     return f"{end}, right after {error}" if end and (error := error_before_end(case)) else ""
 
 
-def _cut_stages(case: "Case") -> str:
+def _has_quit(case: Case, latency: LatencyStore) -> bool:
+    """Whether the script ended the load, rather than each user ending by itself."""
+    has_users = any(account.started > account.ends.total() for account in latency.evidence.load.classes.values())
+    return has_users or case.info.load.ended_by_script or bool(latency.evidence.activity[QUITS])
+
+
+def _cut_stages(case: Case) -> str:
     """Describe the stages of a rate, as of a `RateShape`, that were longer than the run time."""
     load = case.info.load
     if not load.run_time_s or load.aborted:
@@ -67,7 +73,7 @@ def _cut_stages(case: "Case") -> str:
     return ""
 
 
-def _early_end(case: "Case") -> str:
+def _early_end(case: Case) -> str:
     """Describe why the load ended before its run time, its stages or its evidence. Without those, any end is right."""
     load, ending = case.info.load, case.info.ending
     if load.start_ns is None or load.end_ns is None:

@@ -1,0 +1,131 @@
+"""The account of the load as the judge and the reports read it: one row for each user class and each worker."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from swarmproof.judge.verdict import plural
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.load_info import LoadInfo
+
+
+@dataclass(frozen=True)
+class ClassLoad:
+    """What one user class did in the whole run, including its warm-up."""
+
+    name: str
+    recorded: ClassAccount
+    #: Requests, without connection attempts. `failed` includes unknown outcomes, and calls that raised.
+    succeeded: int
+    failed: int
+
+    @property
+    def asked(self) -> int:
+        """The highest number of users that were asked for."""
+        return max(self.recorded.asked.values(), default=0)
+
+    @property
+    def tasks_run(self) -> dict[str, int]:
+        recorded = self.recorded
+        return {name: 0 if name in recorded.unrunnable else count for name, count in sorted(recorded.tasks.items())}
+
+    @property
+    def finished(self) -> int:
+        """The users that ended by themselves after their work."""
+        return self.recorded.ends.total() - self.gave_up.total()
+
+    @cached_property
+    def gave_up(self) -> Counter[UserEnd]:
+        """The users that a failure ended.
+
+        A user whose last request happened to fail is not among them if it got as far as one that finished: to the
+        same line, after as many tasks. A class that runs no task at all does its work in `on_start`.
+        """
+        ends, has_tasks = self.recorded.ends, any(self.recorded.tasks.values())
+        finished = {end for end in ends if end.cause is EndCause.FINISHED}
+        finished |= {end for end in ends if end.cause is EndCause.NO_TASK and not has_tasks}
+        fewest_tasks = {end.line: end.tasks for end in sorted(finished, key=lambda end: -end.tasks) if end.line}
+        finished |= {
+            end
+            for end in ends
+            if end.cause is EndCause.FAILED_REQUEST and (end.tasks or not has_tasks)
+            if end.tasks >= fewest_tasks.get(end.line, end.tasks + 1)
+        }
+        return Counter({end: count for end, count in ends.items() if end not in finished})
+
+    @cached_property
+    def missing_share(self) -> float:
+        """The share of the users that were missing because they gave up: on average, or at the end if that is more.
+
+        During a ramp, Locust replaces such users.
+        """
+        recorded, ended = self.recorded, Counter[int]()
+        for end, count in self.gave_up.items():
+            ended[end.second] += count
+        missing = missing_seconds = at_end = 0
+        for second, asked in sorted(recorded.asked.items()):
+            # Workers can stop in different seconds, so the very last one may have only some of them.
+            at_end = missing
+            missing = min(missing + ended[second], max(0, asked - recorded.running[second]))
+            missing_seconds += missing
+        return max(missing_seconds / recorded.asked.total(), max(at_end, missing) / self.asked) if self.asked else 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerLoad:
+    """The requests of one worker, as Locust counted them and as the run's records hold them."""
+
+    name: str
+    users: int
+    counted: int
+    #: None if the worker recorded nothing. Records can hold more than Locust counts, such as cancelled requests.
+    held: int | None
+
+    @property
+    def is_complete(self) -> bool:
+        return self.held is not None and self.held >= self.counted
+
+
+def classes_of(latency: LatencyStore) -> list[ClassLoad]:
+    """Return the user classes by name; none for a run of a release up to 0.3.0."""
+    evidence, classes = latency.evidence, []
+    for name, recorded in sorted(evidence.load.classes.items()):
+        rows = [counts for row, counts in recorded.requests.items() if evidence.role_of(row) is not Role.CONNECT]
+        succeeded, failed = sum(row[OK] for row in rows), sum(row[FAILED] + row[UNKNOWN] for row in rows)
+        classes.append(ClassLoad(name, recorded, succeeded, failed + recorded.raised_calls))
+    return classes
+
+
+def workers_of(latency: LatencyStore, load: LoadInfo) -> list[WorkerLoad]:
+    """Return the workers of a run whose `latency` was read from its files."""
+    return [
+        WorkerLoad(name, count.users, count.requests, latency.by_process[count.process] if count.process else None)
+        for name, count in load.worker_counts.items()
+    ]
+
+
+def peak_users(classes: Iterable[ClassLoad]) -> int:
+    """Return the highest number of users that were asked for at one time."""
+    return max(sum((user_class.recorded.asked for user_class in classes), Counter[int]()).values(), default=0)
+
+
+def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad]) -> str:
+    """Sum up the account, as in `20 users in 2 classes ran 412 tasks on 2 workers, 15 users gave up`."""
+    if not (active := [user_class for user_class in classes if user_class.recorded.started]):
+        return ""
+    text = plural(peak_users(classes), "user")
+    if classes[1:]:
+        text += f" in {'' if len(active) == len(classes) else f'{len(active)} of '}{len(classes)} classes"
+    tasks = sum(sum(user_class.tasks_run.values()) for user_class in active)
+    text += f" ran {plural(tasks, 'task')}" if tasks else " started"
+    if workers:
+        recorded = sum(worker.held is not None for worker in workers)
+        text += f" on {'' if recorded == len(workers) else f'{recorded} of '}{plural(len(workers), 'worker')}"
+    ended = {
+        "finished": sum(user_class.finished for user_class in active),
+        "gave up": sum(user_class.gave_up.total() for user_class in active),
+    }
+    return ", ".join([text, *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number)])

@@ -1,0 +1,128 @@
+"""Checks the account of the load. Load that did not happen is UNKNOWN, and what never had its turn is listed."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict
+from typing import Any, Final
+
+from swarmproof.core.listing import name_some
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.load.account import (
+    ClassLoad,
+    WorkerLoad,
+    classes_of,
+    describe_load,
+    peak_users,
+    workers_of,
+)
+from swarmproof.judge.checks.load.early_ends import observations_of_load
+from swarmproof.judge.checks.load.failed_load import FailedLoad
+from swarmproof.judge.observations.rules import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
+from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.load_account import EndCause
+from swarmproof.records.run.observations import Observation
+
+NAME: Final = "load"
+
+#: If more than this share of a class's users are missing after failures, the run measured a different load.
+MAX_MISSING_SHARE: Final = 0.1
+#: The report lists all tasks.
+_TASKS_NAMED: Final = 10
+_WHY_ENDED: Final = {
+    EndCause.NO_TASK: "stopped before their first task",
+    EndCause.FAILED_REQUEST: "stopped after {detail} failed",
+    EndCause.ERROR: 'stopped after the error "{detail}"',
+    EndCause.EXCEPTION: "died of {detail}",
+}
+
+
+def check(case: Case) -> Check | None:
+    """Return None for a run without an account, unless its other records show that load is missing."""
+    if not case.info.load:
+        return None
+    latency = case.latency or LatencyStore()
+    classes, workers = classes_of(latency), workers_of(latency, case.info.load)
+    observations = (
+        *_of_workers(case, workers),
+        *_of_tasks(classes),
+        *FailedLoad(case, latency).observations(),
+        *_of_users(classes),
+        *observations_of_load(case),
+        *_of_ramp(case, classes, workers),
+    )
+    if not (classes or observations):
+        return None
+    evidence = {"classes": [_figures(user_class) for user_class in classes], "workers": list(map(asdict, workers))}
+    return Check(
+        NAME,
+        VALID,
+        describe_load(classes, workers) or "the run has no account of its users",
+        evidence,
+        examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
+        not_checked=tuple(_never_ran(classes)),
+        observations=observations,
+    )
+
+
+def _of_workers(case: Case, workers: Sequence[WorkerLoad]) -> Iterator[Observation]:
+    for worker in workers:
+        counted = plural(worker.counted, "request")
+        if worker.held is None:
+            text = f"the worker {worker.name} ran without recording, so the result lacks its {counted}"
+            yield Observation(UNRECORDED_WORKER, worker.name, text)
+        elif not worker.is_complete and worker.name not in case.info.load.lost_workers:
+            text = f"Locust counted {counted} of the worker {worker.name}, but the records hold {grouped(worker.held)}"
+            step = "check the worker's log, disk and network, and run again"
+            yield Observation(UNRECORDED_WORKER, worker.name, text, next_step=step)
+
+
+def _of_tasks(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
+    for name in sorted({name for user_class in classes for name in user_class.recorded.unrunnable}):
+        yield Observation(UNRUNNABLE_TASK, name, f"{name} never ran: Locust cannot run `async def` or `yield`")
+
+
+def _of_users(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
+    for user_class in (user_class for user_class in classes if user_class.gave_up):
+        reasons: Counter[str] = Counter()
+        for end, count in user_class.gave_up.items():
+            reasons[_WHY_ENDED[end.cause].format(detail=end.detail) + (f" ({end.line})" if end.line else "")] += count
+        ((reason, count),) = reasons.most_common(1)
+        text = f"{grouped(count)} of {grouped(user_class.recorded.started)} {user_class.name} users {reason}"
+        if others := reasons.total() - count:
+            text += f", and {grouped(others)} after other failures"
+        kind = STOPPED_USERS if user_class.missing_share > MAX_MISSING_SHARE else FEWER_USERS
+        yield Observation(kind, user_class.name, text)
+
+
+def _of_ramp(case: Case, classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad]) -> Iterator[Observation]:
+    load, users = case.info.load, peak_users(classes)
+    is_known = classes and all(worker.is_complete for worker in workers) and not load.lost_workers
+    if is_known and load.was_spawning and not load.has_shape and users < (load.users or 0):
+        text = f"the load ended when only {grouped(users)} of {plural(int(load.users or 0), 'user')} had started"
+        yield Observation(FEWER_USERS, "", text, next_step="raise the spawn rate (-r) or the run time")
+
+
+def _never_ran(classes: Sequence[ClassLoad]) -> Iterator[str]:
+    for user_class in classes:
+        recorded = user_class.recorded
+        if not recorded.started:
+            yield f"the user class {user_class.name}: it got no user"
+        elif not recorded.tasks and not user_class.succeeded:
+            yield f"the user class {user_class.name}: it ran no task"
+        elif names := [name for name, count in user_class.tasks_run.items() if not count]:
+            yield f"the tasks of {user_class.name} that never ran: {name_some(names, _TASKS_NAMED)}"
+
+
+def _figures(user_class: ClassLoad) -> dict[str, Any]:
+    return {
+        "name": user_class.name,
+        "asked": user_class.asked,
+        "started": user_class.recorded.started,
+        "finished": user_class.finished,
+        "gave_up": user_class.gave_up.total(),
+        # A list, because redaction would hide the value of a key such as "refresh_token".
+        "tasks": [{"task": name, "runs": count} for name, count in user_class.tasks_run.items()],
+        "succeeded": user_class.succeeded,
+        "failed": user_class.failed,
+    }

@@ -1,0 +1,192 @@
+"""Finds the load that was attempted and never worked: all of it, a user class, or a request name."""
+
+import shlex
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from textwrap import shorten
+from typing import Final
+
+from swarmproof.core.listing import name_some
+from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.load.account import ClassLoad, classes_of
+from swarmproof.judge.checks.performance.thresholds import accepted_failures
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rules import (
+    FAILED_CLASS,
+    FAILED_NAME,
+    NO_CONNECTION,
+    NO_SUCCESS,
+    OVERLOAD,
+    UNANSWERED_REQUESTS,
+)
+from swarmproof.judge.outages.detection import RELAPSE_S
+from swarmproof.judge.verdict import grouped, plural
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.request_names import VARIABLE, is_folded
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.records.run.observations import Observation
+
+#: A request name that failed less often is a rare task or a one-off URL.
+REPEATED: Final = 3
+#: Among many URLs of an endpoint that fails now and then, some never succeed. A name is reported only if that
+#: explains its failures with less than this probability.
+_CHANCE: Final = 0.001
+#: An error can be a whole page.
+_ERROR_CHARS: Final = 160
+
+#: By request name, the number of each outcome.
+_Requests = Mapping[str, Sequence[int]]
+
+
+class FailedLoad:
+    """Each failure is reported once, for the largest part of the load that never worked."""
+
+    def __init__(self, case: Case, latency: LatencyStore) -> None:
+        self._case, self._latency, self._accounting = case, latency, Accounting(case)
+        self._classes = classes_of(latency)
+        self._all: _Requests = {name: latency.outcomes(name) for name in latency.operations()}
+        self._unanswered = latency.unanswered()
+        violations = case.protocol.counts if case.protocol else {}
+        #: A wrong reply fails its request, but is a result of the test.
+        self._answered_wrongly = {name for kind, name in violations if kind not in INFORMATIONAL}
+
+    def observations(self) -> Iterator[Observation]:
+        if whole := self.of_whole_load():
+            yield whole
+            return
+        tolerances = self._accounting.tolerances
+        accepted = accepted_failures(self._case)
+        expected = accepted | {
+            tolerance.subject for tolerance in tolerances if tolerance.name in ("failures", OVERLOAD)
+        }
+        reported: set[str] = set()
+        for user_class in self._classes:
+            if names := self._why_class_failed(user_class, expected):
+                reported.update(user_class.recorded.requests)
+                text = f"{user_class.name} never worked: {self._describe(names, user_class.recorded.requests)}"
+                yield Observation(FAILED_CLASS, user_class.name, text, next_step=_next_step(names[0]))
+            elif _only_raised(user_class):
+                calls = plural(user_class.recorded.raised_calls, "call")
+                yield Observation(FAILED_CLASS, user_class.name, f"{user_class.name} never worked: its {calls} raised")
+        if None not in accepted:
+            yield from self._of_names(accepted | reported)
+
+    def of_whole_load(self) -> Observation | None:
+        """Report a load without any success, unless a fault came before its first failure."""
+        latency = self._latency
+        fault_s = min((fault.requested_ns // NS_PER_S for fault in self._case.faults), default=None)
+        names = self._failures_without_success(self._all)
+        if not (names and latency.has_failures_before(fault_s) and self._case.info.load.errors):
+            return None
+        if len(self._case.events.ledger_acknowledgements):  # by a client that reports no requests
+            return None
+        is_unconnected = latency.count_in(Role.CONNECT, FAILED) and not latency.count_in(Role.CONNECT, OK)
+        who = name_some([user_class.name for user_class in self._classes if user_class.recorded.requests])
+        what = "request of a task" if latency.count_in(Role.SETUP, OK) and not is_unconnected else "request"
+        text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply: {self._usual_error(None)}"
+        return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text)
+
+    def _failures_without_success(self, requests: _Requests) -> list[str]:
+        """Return the failed names, the most frequent first, if nothing shows that the tasks' work was done.
+
+        A connection, its login and a message that could be sent do not show that. A push does if no call was made.
+        """
+        evidence = self._latency.evidence
+        roles = {
+            name: Role.CONNECT if evidence.is_connection_attempt(name) else evidence.role_of(name) for name in requests
+        }
+        working = {roles[name] for name, counts in requests.items() if counts[OK] and name not in evidence.one_way}
+        if Role.REQUEST in working or not self._answered_wrongly.isdisjoint(requests):
+            return []
+        names = [name for name, counts in requests.items() if not counts[OK] and self._attempts(name, counts)]
+        if Role.PUSH in working or any(requests[name][OK] for name in evidence.one_way & requests.keys()):
+            names = [name for name in names if roles[name] is Role.REQUEST]
+        return sorted(names, key=lambda name: -self._attempts(name, requests[name]))
+
+    def _attempts(self, name: str, counts: Sequence[int]) -> int:
+        """Count the failures, and the requests that had hung for seconds when their users were stopped."""
+        unanswered, longest_us = self._unanswered.get(name, (0, 0))
+        is_hung = longest_us >= RELAPSE_S * 1e6 and not self._accounting.explanation(
+            Observation(UNANSWERED_REQUESTS, name, "")
+        )
+        return counts[FAILED] + counts[UNKNOWN] + min(unanswered, counts[CANCELLED]) * is_hung
+
+    def _why_class_failed(self, user_class: ClassLoad, expected: Collection[str | None]) -> list[str]:
+        """Only a tolerance or limit that names its requests can excuse a class without any success."""
+        recorded = user_class.recorded
+        names = self._failures_without_success(recorded.requests)
+        if not names and None not in expected and any(recorded.tasks.values()):
+            # One login for each user is no success of the tasks.
+            logins = {name for name in recorded.start_requests if 0 < recorded.requests[name][OK] <= recorded.started}
+            of_tasks = {name: counts for name, counts in recorded.requests.items() if name not in logins}
+            names = self._failures_without_success(of_tasks)
+            if sum(self._attempts(name, of_tasks[name]) for name in names) < REPEATED:
+                return []
+        return [name for name in names if name not in expected and not self._only_met_faults(name)]
+
+    def _of_names(self, skipped: Collection[str | None]) -> Iterator[Observation]:
+        evidence = self._latency.evidence
+        parts: dict[str, _Requests] = {user_class.name: user_class.recorded.requests for user_class in self._classes}
+        # By the form of a name, such as "GET /items/#": the counts of those that have worked.
+        similar: dict[str, list[Sequence[int]]] = defaultdict(list)
+        for name, counts in self._all.items():
+            for part in [requests[name] for requests in parts.values() if name in requests] or [counts]:
+                similar[VARIABLE.sub("#", name)] += [part] if part[OK] else []
+        for name, total in self._all.items():
+            is_request = evidence.role_of(name) is not Role.PUSH and not is_folded(name)
+            if not is_request or name in skipped or name in self._answered_wrongly:
+                continue
+            senders = {class_name: requests for class_name, requests in parts.items() if name in requests}
+            if not senders and not any(self._latency.measured().outcomes(name)):
+                continue  # a listener sent it outside the load
+            for class_name, requests in (senders if total[OK] else {"": self._all}).items():
+                attempts = 0 if requests[name][OK] else self._attempts(name, requests[name])
+                if _is_systematic(attempts, similar[VARIABLE.sub("#", name)]) and not self._only_met_faults(name):
+                    who = f" for {class_name}" if class_name else ""
+                    text = f"{name} never succeeded{who} in {grouped(attempts)} attempts: {self._usual_error([name])}"
+                    yield Observation(FAILED_NAME, name, text, next_step=_next_step(name))
+
+    def _only_met_faults(self, name: str) -> bool:
+        """Whether a name failed only during faults that then ended, as a rare task or a second login can."""
+        faults, end_s = self._case.fault_periods, self._latency.span().end_s
+        periods = [
+            (fault.requested_ns // NS_PER_S, fault.healed_ns // NS_PER_S + RELAPSE_S)
+            for fault in faults
+            if fault.healed_ns is not None and fault.healed_ns / NS_PER_S < end_s
+        ]
+        seconds = [
+            at_s for at_s, _, counts in self._latency.counts_by_second(name) if counts[FAILED] or counts[UNKNOWN]
+        ]
+        return bool(seconds) and all(any(first <= at_s <= last for first, last in periods) for at_s in seconds)
+
+    def _describe(self, names: Sequence[str], requests: _Requests) -> str:
+        attempts = plural(sum(self._attempts(name, requests[name]) for name in names), "attempt")
+        return f"{name_some(names, 2)} had no success in {attempts}: {self._usual_error(names)}"
+
+    def _usual_error(self, names: Collection[str] | None) -> str:
+        errors = [row for row in self._case.info.load.errors if names is None or f"{row.type} {row.operation}" in names]
+        if not errors:
+            return "there was no response" if self._unanswered.keys() >= set(names or ()) else "each failed"
+        return shorten(redact(max(errors, key=lambda row: row.count or 0).error), _ERROR_CHARS, placeholder=" …")
+
+
+def _only_raised(user_class: ClassLoad) -> bool:
+    """Whether a call raised in every task, apart from those that the end of the load interrupted."""
+    recorded = user_class.recorded
+    return not user_class.succeeded and recorded.raised_calls >= max(
+        REPEATED, recorded.tasks.total() - recorded.started
+    )
+
+
+def _is_systematic(failures: int, similar: Sequence[Sequence[int]]) -> bool:
+    """Whether so many failures without a success are too many for chance, given the counts of similar requests."""
+    failed = sum(counts[FAILED] + counts[UNKNOWN] for counts in similar)
+    share = failed / (failed + sum(counts[OK] for counts in similar)) if similar else 0.0
+    return failures >= REPEATED and share**failures * len(similar) < _CHANCE
+
+
+def _next_step(name: str) -> str:
+    return f"make {name} succeed; if it is meant to fail, add --tolerate {shlex.quote(f'failures{{{name}}}')}"

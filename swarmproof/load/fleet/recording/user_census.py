@@ -1,0 +1,142 @@
+"""Records this process's part of the account of the load: its users over time, their tasks, and how they ended."""
+
+import sys
+import time
+import traceback
+from collections import Counter, defaultdict
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from gevent import GreenletExit
+from locust.exception import StopTest, StopUser
+
+from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.recording.script_endings import is_error
+from swarmproof.load.fleet.recording.script_exceptions import is_users
+from swarmproof.load.locust_adapter.runners import watch_users
+from swarmproof.load.locust_adapter.runtime.jobs import inherit
+from swarmproof.load.locust_adapter.task_counts import count_tasks
+from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
+from swarmproof.records.measurements.evidence import TEXT_KEPT
+from swarmproof.records.measurements.load_account import EndCause, UserEnd
+from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.user_life import USER_LIFE, UserLife, life_of
+
+
+class UserCensus:
+    """For each test, call `start`, then `report` before each flush, and `stopping` when the users are told to stop."""
+
+    def __init__(self, environment: Any) -> None:
+        self._environment = environment
+        self._is_installed = self._is_loading = False
+        self._asked: dict[str, int] = {}
+        self._running: Counter[str] = Counter()
+        self._task_runs: dict[str, defaultdict[Any, int]] = {}
+        self._listed_classes: set[str] = set()
+        self._next_second = 0
+
+    def start(self) -> None:
+        if not self._is_installed:
+            self._is_installed = True
+            inherit(USER_LIFE)
+            count_tasks(self._list_tasks, note_end)
+            watch_users(self._environment.runner, self._on_asked, self._on_user_start)
+        self._asked = {user_class.__name__: 0 for user_class in self._environment.user_classes}
+        self._running, self._task_runs, self._listed_classes = Counter(), {}, set()
+        self._is_loading, self._next_second = True, _this_second()
+
+    def report(self) -> None:
+        """Pass the counts since the last call to the recorder."""
+        self._count_users(_this_second())
+        for class_name, runs in self._task_runs.items():
+            for task, count in runs.items():
+                name = task if isinstance(task, str) else task_name(task)
+                recorder.evidence.load.classes[class_name].count_task(name, count)
+            runs.clear()
+
+    def stopping(self) -> None:
+        self._count_users(_this_second() + 1)
+        self._is_loading = False
+
+    def _count_users(self, end_s: int) -> None:
+        """Record the users at the end of each second, exactly once, so that the counts of workers add up."""
+        for second in range(self._next_second, end_s) if self._is_loading else ():
+            for class_name, asked in self._asked.items():
+                account = recorder.evidence.load.classes[class_name]
+                account.asked[second], account.running[second] = asked, self._running[class_name]
+        self._next_second = end_s
+
+    def _on_asked(self, counts: dict[str, int]) -> None:
+        self._count_users(_this_second())
+        self._asked |= counts
+
+    def _on_user_start(self, user: Any) -> None:
+        if not self._is_loading:
+            return
+        class_name = type(user).__name__
+        life = UserLife(class_name, self._task_runs.setdefault(class_name, defaultdict(int)))
+        setattr(user.greenlet, USER_LIFE, life)
+        user.greenlet.rawlink(partial(self._on_user_end, user, life))
+        user.on_stop = partial(_note_end_and_stop, user, user.on_stop)
+        self._running[class_name] += 1
+        recorder.evidence.load.classes[class_name].started += 1
+
+    def _on_user_end(self, user: Any, life: UserLife, greenlet: Any) -> None:
+        vars(user).pop("on_stop", None)  # this reference cycle would keep the user's sockets open
+        class_name = life.class_name
+        if not self._is_loading or life.task_runs is not self._task_runs.get(class_name):  # of an earlier test
+            return
+        self._count_users(_this_second())
+        self._running[class_name] -= 1
+        if self._running[class_name] < self._asked.get(class_name, 0):  # otherwise a ramp-down has stopped it
+            end = life.end or _end_of(user, life, greenlet.exception)
+            recorder.evidence.load.classes[class_name].ends[end._replace(second=_this_second())] += 1
+
+    def _list_tasks(self, user: Any) -> None:
+        """The tasks are read when the first one begins, because `on_start` can choose them."""
+        if (class_name := type(user).__name__) not in self._listed_classes:
+            self._listed_classes.add(class_name)
+            account = recorder.evidence.load.classes[class_name]
+            account.unrunnable |= unrunnable_functions(user)
+            for name in declared_tasks(user):
+                account.count_task(name, 0)
+
+
+def note_end(user: Any) -> None:
+    """Note why a user stops. Call it while the exception that stops the user is handled, before any `on_stop`."""
+    life, error = life_of(user.greenlet), sys.exception()
+    if life is not None and life.end is None and isinstance(error, StopUser | StopTest | GreenletExit):
+        life.end = _end_of(user, life, error)
+
+
+def _note_end_and_stop(user: Any, on_stop: Any, *arguments: Any, **named: Any) -> Any:
+    note_end(user)
+    return on_stop(*arguments, **named)
+
+
+def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
+    end = partial(UserEnd, _this_second(), line=_script_line(error), tasks=life.tasks)
+    if error is not None and not isinstance(error, StopUser | StopTest | GreenletExit):
+        return end(EndCause.EXCEPTION, type(error).__name__)
+    handled = error.__context__ if error is not None else None
+    # Our clients count their successes in batches, but their pace knows when the last request ended.
+    returned_ns = getattr(getattr(user, "pace", None), "returned_ns", 0)
+    failure = life.failure
+    if isinstance(error, StopIteration):  # a feed has no row left
+        return end(EndCause.FINISHED)
+    if failure and not (life.tasks and isinstance(returned_ns, int) and returned_ns > failure.at_ns):
+        return end(failure.cause, redact(failure.detail).strip().partition("\n")[0][:TEXT_KEPT])
+    if is_error(handled):
+        return end(EndCause.ERROR, type(handled).__name__)
+    return end(EndCause.NO_TASK if not life.tasks and (life.has_start_request or returned_ns) else EndCause.FINISHED)
+
+
+def _script_line(error: BaseException | None) -> str:
+    steps = [step for step in traceback.walk_tb(error.__traceback__ if error else None) if is_users(step[0])]
+    return next((f"{Path(frame.f_code.co_filename).name}:{number}" for frame, number in reversed(steps)), "")
+
+
+def _this_second() -> int:
+    return time.monotonic_ns() // NS_PER_S

@@ -1,0 +1,119 @@
+"""The account of the load: for each user class, the users, tasks and requests that really ran.
+
+Each process with users writes its part with its latencies, and the parts add up. The master's counts for each worker
+are in run.json (`LoadInfo.worker_counts`). Releases up to 0.3.0 recorded neither.
+"""
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, Final, NamedTuple
+
+from swarmproof.records.measurements.latency_recorder import NO_RESPONSE, OK, OUTCOMES
+
+#: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
+MAX_TASK_NAMES: Final = 1000
+OTHER_TASKS: Final = "(other tasks)"
+
+
+class EndCause(StrEnum):
+    """What preceded the end of a user that Locust had not asked to stop."""
+
+    #: Nothing went wrong.
+    FINISHED = "finished"
+    #: It sent requests, none of which failed, and stopped before its first task.
+    NO_TASK = "no task"
+    FAILED_REQUEST = "failed request"
+    #: The script logged an error, or was handling an exception.
+    ERROR = "error"
+    #: An exception ended the user's greenlet.
+    EXCEPTION = "exception"
+
+
+class UserEnd(NamedTuple):
+    """How a user ended by itself. `second` is of the monotonic clock."""
+
+    second: int
+    cause: EndCause
+    #: The request name, the logged message or the exception's type.
+    detail: str = ""
+    #: Where the script raised `StopUser` or the exception, such as "shop.py:12".
+    line: str = ""
+    #: How many tasks the user had begun.
+    tasks: int = 0
+
+
+@dataclass(slots=True)
+class ClassAccount:
+    """The load of one user class."""
+
+    #: By monotonic second, the users that Locust was asked to run, and those that were running.
+    asked: Counter[int] = field(default_factory=Counter)
+    running: Counter[int] = field(default_factory=Counter)
+    #: Includes the users with which Locust replaced others.
+    started: int = 0
+    ends: Counter[UserEnd] = field(default_factory=Counter)
+    #: How often each task was begun; 0 for one that was only declared.
+    tasks: Counter[str] = field(default_factory=Counter)
+    #: The tasks and hooks that return a coroutine or a generator, whose body Locust therefore never runs.
+    unrunnable: set[str] = field(default_factory=set)
+    #: By request name, the number of each outcome in `OUTCOMES`.
+    requests: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(OUTCOMES)))
+    #: Calls that raised a connection error which their client did not report.
+    raised_calls: int = 0
+    #: The request names that users sent before their first task.
+    start_requests: set[str] = field(default_factory=set)
+
+    def count_request(self, operation: str, outcome: int, count: int = 1) -> None:
+        self.requests[operation][OK if outcome == NO_RESPONSE else outcome] += count
+
+    def count_task(self, name: str, count: int) -> None:
+        self.tasks[name if name in self.tasks or len(self.tasks) < MAX_TASK_NAMES else OTHER_TASKS] += count
+
+    def to_plain(self) -> dict[str, Any]:
+        entries = {
+            "users": {second: [asked, self.running[second]] for second, asked in self.asked.items()},
+            "started": self.started,
+            "ends": [[*end, count] for end, count in self.ends.items()],
+            "tasks": dict(self.tasks),
+            "unrunnable": sorted(self.unrunnable),
+            "requests": dict(self.requests),
+            "raised_calls": self.raised_calls,
+            "start_requests": sorted(self.start_requests),
+        }
+        return {name: value for name, value in entries.items() if value}
+
+    def add(self, plain: dict[str, Any], shift_s: int) -> None:
+        for second, (asked, running) in plain.get("users", {}).items():
+            self.asked[int(second) + shift_s] += int(asked)
+            self.running[int(second) + shift_s] += int(running)
+        self.started += int(plain.get("started", 0))
+        for second, cause, detail, line, tasks, count in plain.get("ends", ()):
+            self.ends[UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))] += int(count)
+        for name, count in plain.get("tasks", {}).items():
+            self.count_task(str(name), int(count))
+        self.unrunnable.update(map(str, plain.get("unrunnable", ())))
+        for operation, counts in plain.get("requests", {}).items():
+            totals = self.requests[str(operation)]
+            for outcome in OUTCOMES:
+                totals[outcome] += int(counts[outcome])
+        self.raised_calls += int(plain.get("raised_calls", 0))
+        self.start_requests.update(map(str, plain.get("start_requests", ())))
+
+
+class LoadAccount:
+    """The accounts of all user classes, by name: of one process since its last `take`, or of a whole run."""
+
+    def __init__(self) -> None:
+        self.classes: dict[str, ClassAccount] = defaultdict(ClassAccount)
+
+    def take(self) -> dict[str, Any]:
+        """Return everything since the last call as plain data."""
+        taken = {name: account.to_plain() for name, account in self.classes.items()}
+        self.classes.clear()
+        return taken
+
+    def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
+        """Add the result of another process's `take`. Errors: ValueError, TypeError, IndexError."""
+        for name, plain in taken.items():
+            self.classes[str(name)].add(plain, shift_s)

@@ -1,0 +1,88 @@
+"""The account of the load in the console and in the report."""
+
+import math
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any, Final
+
+from swarmproof.judge.checks.load.account import ClassLoad, WorkerLoad, classes_of, describe_load, workers_of
+from swarmproof.records.measurements.evidence import USERS_DIED
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count, some
+
+_CLASS_COLUMNS: Final = (
+    "user class",
+    "users asked for",
+    "started",
+    "finished",
+    "gave up",
+    "tasks",
+    "requests succeeded",
+    "failed",
+)
+#: The chart of a longer run has one point for several seconds.
+_MAX_POINTS: Final = 1000
+
+
+def _account(contents: Contents) -> tuple[list[ClassLoad], list[WorkerLoad]]:
+    latency = contents.with_warm_up or contents.latency
+    return classes_of(latency), workers_of(latency, contents.info.load)
+
+
+def load_summary(contents: Contents) -> str:
+    """Sum up the account. Releases up to 0.3.0 recorded only how many users died."""
+    if died := contents.latency.evidence.activity[USERS_DIED].total():
+        return f"{some(died, 'user')} died of an exception"
+    return describe_load(*_account(contents))
+
+
+def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
+    """Yield a label and a text for each user class and worker."""
+    classes, workers = _account(contents)
+    for name, asked, started, finished, gave_up, tasks, succeeded, failed in map(_class_row, classes):
+        users = f"{asked} asked for, {started} started, {finished} finished, {gave_up} gave up"
+        yield "users", f"{name}: {users}; tasks: {tasks}; requests: {succeeded} succeeded, {failed} failed"
+    for name, _, counted, held in map(_worker_row, workers):
+        yield "worker", f"{name}: requests: {counted} counted by Locust, {held} in the records"
+
+
+def account_tables(contents: Contents) -> dict[str, Any]:
+    """Return the rows of the report's section."""
+    classes, workers = _account(contents)
+    tasks = [
+        (row.name, name, count(runs) if runs else "never") for row in classes for name, runs in row.tasks_run.items()
+    ]
+    return {
+        "class_columns": _CLASS_COLUMNS,
+        "classes": list(map(_class_row, classes)),
+        "tasks": tasks,
+        "workers": list(map(_worker_row, sorted(workers, key=lambda worker: worker.is_complete))),
+    }
+
+
+def user_series(contents: Contents, zero_s: float) -> list[dict[str, Any]]:
+    """Return the users of each class that were `asked` for and `running`, at the times `t` after `zero_s`."""
+    series, end_s = [], contents.info.load.end_ns / 1e9 if contents.info.load.end_ns else math.inf
+    for user_class in _account(contents)[0]:
+        asked, running = user_class.recorded.asked, user_class.recorded.running
+        if user_class.asked:
+            seconds = _sampled([second for second in sorted(asked) if zero_s - 1 < second < end_s], asked - running)
+            values = {"asked": [asked[at_s] for at_s in seconds], "running": [running[at_s] for at_s in seconds]}
+            times = [round(min(second + 1, end_s) - zero_s, 1) for second in seconds]
+            series.append({"name": user_class.name, "t": times, **values})
+    return series
+
+
+def _sampled(seconds: list[int], missing: Counter[int]) -> list[int]:
+    """Of each group of seconds, keep the one in which most users were missing."""
+    step = len(seconds) // _MAX_POINTS + 1
+    return [max(seconds[first : first + step], key=missing.__getitem__) for first in range(0, len(seconds), step)]
+
+
+def _class_row(row: ClassLoad) -> tuple[str, ...]:
+    users = row.asked, row.recorded.started, row.finished, row.gave_up.total()
+    return row.name, *map(count, (*users, sum(row.tasks_run.values()), row.succeeded, row.failed))
+
+
+def _worker_row(row: WorkerLoad) -> tuple[str, str, str, str]:
+    return row.name, count(row.users), count(row.counted), "none" if row.held is None else count(row.held)

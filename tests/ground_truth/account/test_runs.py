@@ -1,0 +1,144 @@
+"""Removes parts of the load from real runs, and compares the account with the server's log."""
+
+import json
+import os
+import random
+import subprocess
+import sys
+from collections import Counter
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+
+from swarmproof.judge.observations import rules
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.ground_truth.account.server import serving
+from tests.support.processes import Process
+from tests.support.verdicts import code_without_lag
+
+SCRIPT = str(Path(__file__).with_name("users.py"))
+CLIENTS = [("locust", "HttpUser"), ("swarmproof", "FastHttpUser"), ("locust", "FastHttpUser")]
+WAYS = ["run", "locust", "workers"]
+GIVING_UP = ["RefusedLogin", "RefusedInBody", "LogsAnError", "StopsInNextTask", "StopsItself", "DiesAtLogin"]
+FINISHING = ["Finishes", "FinishesAfterRetry", "WorksInOnStart", "RareTask"]
+#: By class, the kind and the subject of its observation.
+REMOVALS = {
+    "BrokenCheckout": (rules.FAILED_NAME, "GET /checkout"),
+    "NeverServed": (rules.FAILED_CLASS, "NeverServed"),
+    "OnlyRaises": (rules.FAILED_CLASS, "OnlyRaises"),
+    "OnlyLogsIn": (rules.FAILED_CLASS, "OnlyLogsIn"),
+    **{name: (rules.STOPPED_USERS, name) for name in GIVING_UP},
+    "Coroutine": (rules.UNRUNNABLE_TASK, "Coroutine.order"),
+    "DecoratedCoroutine": (rules.UNRUNNABLE_TASK, "DecoratedCoroutine.order"),
+}
+MATRIX = [
+    pytest.param(way, seed, marks=[pytest.mark.extended] if seed != place else [pytest.mark.further] * bool(place))
+    for place, way in enumerate(WAYS)
+    for seed in range(3)
+]
+
+
+class Run:
+    def __init__(self, folder, way, seed, classes, *options, plain_workers=0, **sizes):
+        chance = random.Random(f"{way} {seed}")
+        self.users = sizes.get("users", chance.randint(3, 5))
+        self.admitted = sizes.get("admitted", chance.randint(1, self.users - 1))
+        case = {"client": CLIENTS[seed % len(CLIENTS)], "users": self.users, "admitted": self.admitted}
+        env = {"ACCOUNT_CASE": json.dumps(case), "no_proxy": "127.0.0.1"}
+        total, (port,) = self.users * len(set(classes) - {"WithoutUsers"}), free_ports(1)
+        fleet = ["--master", "--expect-workers=2", "--master-bind-host=127.0.0.1", f"--master-bind-port={port}"]
+        program = {"run": ["swarmproof", "run"], "locust": ["locust"], "workers": ["locust", *fleet]}[way]
+        if way != "run":
+            program.append("--exit-code-on-error=0")
+        with serving() as server, ExitStack() as workers:
+            for number in range(2 if way == "workers" else 0):
+                worker = ["-m", "locust", "-f", SCRIPT, "--worker", f"--master-port={port}", *classes]
+                unrecorded = {"ACCOUNT_UNRECORDED": "1" * (number < plain_workers)}
+                workers.enter_context(closing(Process([sys.executable, *worker], env=env | unrecorded)))
+            load = ["--headless", "-u", str(total), "-r", str(total), "-t", "3s", "--stop-timeout", "20"]
+            load += ["-H", f"http://127.0.0.1:{server.server_port}", "--threshold", "max < 60s"]
+            load += ["--tolerate", "exceptions"]
+            command = [sys.executable, "-m", *program, "-f", SCRIPT, *classes, *load, *options]
+            done = subprocess.run(
+                command, cwd=folder, env=os.environ | env, capture_output=True, text=True, check=False
+            )
+        print(done.stdout[-4000:], done.stderr[-4000:])
+        self.directory, self.log = RunDirectory.open(folder / "runs/latest"), server.log
+        self.verdict = self.directory.read_json("verdict.json")
+        self.code = code_without_lag(done.returncode, self.verdict)
+        (self.check,) = [check for check in self.verdict["checks"] if check["name"] == "load"]
+        self.classes = {row["name"]: row for row in self.check["evidence"]["classes"]}
+        self.workers = self.check["evidence"]["workers"]
+
+    def observed(self, effect):
+        found = [row for row in self.verdict["observations"] if row["effect"] == effect and row["check"] == "load"]
+        return {(row["kind"], row["subject"]) for row in found}
+
+    def assert_account_matches_log(self):
+        logged = Counter((name, is_ok) for name, _, is_ok in self.log)
+        recorded = LatencyStore.load(self.directory).evidence.load.classes
+        for name, row in self.classes.items():
+            users = 0 if name == "WithoutUsers" else self.users
+            gave_up, finished = (users - self.admitted) * (name in GIVING_UP), users * (name in FINISHING)
+            expected = {"asked": users, "started": users, "gave_up": gave_up, "finished": finished}
+            if name == "OnlyRaises":  # no call reaches the server
+                logged[name, False] = row["tasks"][0]["runs"]
+            assert row == row | expected | {"succeeded": logged[name, True], "failed": logged[name, False]}
+            last = max(second for second, asked in recorded[name].asked.items() if asked == users)
+            assert recorded[name].running[last] == users - gave_up - finished
+        assert self.classes["Steady"]["tasks"] == [{"task": "browse", "runs": logged["Steady", True]}]
+        if self.workers:
+            assert [worker["held"] for worker in self.workers] == [worker["counted"] for worker in self.workers]
+            assert sum(worker["held"] for worker in self.workers) == len(self.log)
+
+
+@pytest.mark.parametrize(("way", "seed"), MATRIX)
+def test_all_missing_load_is_named(tmp_path, way, seed):
+    run = Run(tmp_path, way, seed, ["Steady", *REMOVALS, *FINISHING])
+    assert (run.code, run.observed("unknown")) == (2, set(REMOVALS.values()))
+    assert run.verdict["answers"]["test"]["value"] == "no"
+    assert run.verdict["answers"]["limits"]["value"] == "unknown"
+    run.assert_account_matches_log()
+
+
+@pytest.mark.parametrize(("way", "seed"), MATRIX)
+def test_the_healthy_twins_pass(tmp_path, way, seed):
+    run = Run(tmp_path, way, seed, ["Steady", *GIVING_UP, *FINISHING, "WithoutUsers"], users=4, admitted=4)
+    assert (run.code, run.observed("unknown"), run.observed("noted")) == (0, set(), set())
+    assert len(run.workers) == 2 * (way == "workers")
+    for name in ("WithoutUsers", "Long.rare"):
+        assert any(name in line for line in run.verdict["not_checked"])
+    run.assert_account_matches_log()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("seed", "name"), list(enumerate(REMOVALS)))
+def test_each_removal_alone_is_no_pass(tmp_path, seed, name):
+    run = Run(tmp_path, random.Random(seed).choice(WAYS), seed, ["Steady", name])
+    assert (run.code, run.observed("unknown")) == (2, {REMOVALS[name]})
+    run.assert_account_matches_log()
+
+
+@pytest.mark.further
+def test_declarations_cover_expected_failures(tmp_path):
+    options = "--tolerate", "failures{GET /checkout}", "--tolerate", "early-end{RefusedLogin}"
+    assert Run(tmp_path, "run", 0, ["Steady", "BrokenCheckout", "RefusedLogin"], *options).code == 0
+
+
+@pytest.mark.further
+def test_an_unfinished_ramp_is_noted(tmp_path):
+    run = Run(tmp_path, "run", 0, ["Steady"], "-r", "1", users=50)
+    assert (run.code, run.observed("noted")) == (0, {(rules.FEWER_USERS, "")})
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("plain_workers", [1, 2])
+def test_a_worker_without_records_is_named(tmp_path, plain_workers):
+    run = Run(tmp_path, "workers", 0, ["Steady"], plain_workers=plain_workers)
+    unrecorded = {(rules.UNRECORDED_WORKER, worker["name"]) for worker in run.workers if worker["held"] is None}
+    assert (run.code, len(unrecorded), run.observed("unknown")) == (2, plain_workers, unrecorded)
+    assert run.verdict["findings"][0]["kind"] == rules.UNRECORDED_WORKER
+    assert sum(worker["counted"] for worker in run.workers) == len(run.log)

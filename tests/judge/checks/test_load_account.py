@@ -1,0 +1,83 @@
+"""The boundaries of the check `load`, on constructed records. tests/ground_truth/account has the real runs."""
+
+import pytest
+
+from swarmproof.judge.checks.load import check as load_check
+from swarmproof.judge.judging import verdict_of
+from swarmproof.judge.observations import rules
+from swarmproof.records.measurements.latency import FAILED
+from tests.judge.outages.test_impact import Load, between
+from tests.judge.outages.test_reconnects import CALL, DIAL, Session
+
+
+def kinds(case):
+    checks = [check for check in verdict_of(case).checks if check.name == load_check.NAME]
+    return [ruling.kind for check in checks for ruling in check.rulings if not ruling.explained_by]
+
+
+def with_classes(case, **classes):
+    case.latency.evidence.load.add(classes)
+    return case
+
+
+@pytest.mark.parametrize(
+    ("times", "facts", "is_reported"),
+    [
+        ([1, 20], {}, False),
+        ([1, 15, 20], {}, True),
+        ([5, 6, 7, 8], {}, False),  # only during the fault
+        ([5, 6, 7, 20], {}, True),
+        ([1, 15, 20], {"tolerate": ["failures"]}, False),
+        ([1, 15, 20], {"tolerate": ["failures{rpc other}"]}, True),
+        ([1, 15, 20], {"thresholds": {"fail_ratio": "< 5%"}}, False),
+        ([1, 15, 20], {"thresholds": {"fail_ratio": "< 0.1%"}}, True),
+        ([1, 15, 20], {"thresholds": {f"fail_ratio{{{CALL}}}": "< 5%"}}, True),
+    ],
+)
+def test_a_name_that_never_succeeded(times, facts, is_reported):
+    load = Session().at(CALL, range(25)).at("rpc checkout", times, FAILED, count=1)
+    case = load.case()
+    case.facts |= facts
+    assert kinds(case) == [rules.FAILED_NAME] * is_reported
+
+
+@pytest.mark.parametrize(("others_fail_s", "expected"), [(0, [rules.FAILED_NAME]), (4, [])])
+def test_one_url_of_a_flaky_endpoint_may_fail_by_chance(others_fail_s, expected):
+    load = Load(0, 10, ()).send("GET /items/1", 5, between(0, others_fail_s)).send("GET /items/2", 0.4, between(0, 99))
+    assert kinds(load.case()) == expected
+
+
+@pytest.mark.parametrize(
+    ("tolerate", "is_reported"), [([], True), (["failures"], True), ([f"failures{{{DIAL}}}"], False)]
+)
+def test_a_class_that_never_connected_needs_a_tolerance_by_name(tolerate, is_reported):
+    case = Session(faults=()).at(CALL, range(25)).at(DIAL, [0]).at(DIAL, range(25), FAILED).case()
+    case.facts["tolerate"] = tolerate
+    working = {"started": 10, "requests": {CALL: [250, 0, 0, 0], DIAL: [10, 0, 0, 0]}}
+    with_classes(case, Working=working, Refused={"started": 10, "requests": {DIAL: [0, 250, 0, 0]}})
+    assert kinds(case) == [rules.FAILED_CLASS] * is_reported
+
+
+@pytest.mark.parametrize(
+    ("running", "kind"),
+    [
+        ([18] * 20, rules.FEWER_USERS),
+        ([17] * 20, rules.STOPPED_USERS),
+        ([20] * 18 + [10] * 2, rules.STOPPED_USERS),
+        ([10] + [20] * 19, rules.FEWER_USERS),  # replaced at once
+        ([10] * 15 + [20] * 5, rules.STOPPED_USERS),
+    ],
+)
+def test_the_share_of_missing_users_decides(running, kind):
+    end = [1000 + running.index(min(running)), "failed request", CALL, "shop.py:7", 0, 20 - min(running)]
+    users = {1000 + second: [20, count] for second, count in enumerate(running)}
+    case = Session(faults=()).at(CALL, range(25)).case()
+    assert kinds(with_classes(case, Buyer={"started": 20, "users": users, "ends": [end]})) == [kind]
+
+
+@pytest.mark.parametrize(("held", "expected"), [(249, [rules.UNRECORDED_WORKER]), (250, []), (255, [])])
+def test_the_records_must_hold_what_locust_counted(held, expected):
+    case = Session(faults=()).at(CALL, range(25)).case()
+    case.facts["load"]["worker_counts"] = {"w": {"process": "worker-w", "requests": 250}}
+    case.latency.by_process["worker-w"] = held
+    assert kinds(case) == expected
