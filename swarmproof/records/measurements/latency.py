@@ -189,6 +189,7 @@ class LatencyStore:
                     for delta, share in deltas_with_share(path):
                         store.add(delta)
                         store.by_process[path.stem] += requests_in(delta)
+                        store.by_process[path.stem] += sum(count for *_, count in delta.get("listeners", ()))
                         advance(_READING, (done + share) / len(paths))
                         if pause is not None:
                             pause()

@@ -47,6 +47,7 @@ class Run:
         self.users = sizes.get("users", chance.randint(3, 5))
         self.admitted = sizes.get("admitted", chance.randint(1, self.users - 1))
         case = {"client": CLIENTS[seed % len(CLIENTS)], "users": self.users, "admitted": self.admitted}
+        case["cleans_up"] = "WithoutUsers" in classes
         env = {"ACCOUNT_CASE": json.dumps(case), "no_proxy": "127.0.0.1"}
         total, (port,) = self.users * len(set(classes) - {"WithoutUsers"}), free_ports(1)
         fleet = ["--master", "--expect-workers=2", "--master-bind-host=127.0.0.1", f"--master-bind-port={port}"]
@@ -91,7 +92,8 @@ class Run:
             assert recorded[name].running[last] == users - gave_up - finished
         assert self.classes["Steady"]["tasks"] == [{"task": "browse", "runs": logged["Steady", True]}]
         if self.workers:
-            assert [worker["held"] for worker in self.workers] == [worker["counted"] for worker in self.workers]
+            counted = sum(worker["counted"] for worker in self.workers)
+            assert len(self.log) - logged["listener", False] <= counted <= len(self.log)
             assert sum(worker["held"] for worker in self.workers) == len(self.log)
 
 

@@ -10,14 +10,25 @@ import os
 import socket
 from importlib import import_module
 
-from locust import SequentialTaskSet, constant, task
+from locust import SequentialTaskSet, constant, events, task
+from locust.clients import HttpSession
 from locust.exception import StopUser
+from locust.runners import MasterRunner
 
 CASE = json.loads(os.environ["ACCOUNT_CASE"])
 ADMITTED = CASE["admitted"]
 if not os.environ.get("ACCOUNT_UNRECORDED"):
     import_module("swarmproof.fleet.extension")
 ids = itertools.count(os.getpid() * 1000)
+
+
+@events.test_start.add_listener
+@events.test_stop.add_listener
+def clean_up(environment, **_):
+    """These failures are no part of the load, but Locust counts them."""
+    if CASE["cleans_up"] and not isinstance(environment.runner, MasterRunner):
+        for _ in range(3):
+            HttpSession(environment.host, environment.events.request, None).get("/listener/broken/0")
 
 
 class Base(getattr(import_module(CASE["client"][0]), CASE["client"][1])):

@@ -140,8 +140,6 @@ class FailedLoad:
             if not is_request or name in skipped or name in self._answered_wrongly:
                 continue
             senders = {class_name: requests for class_name, requests in parts.items() if name in requests}
-            if not senders and not any(self._latency.measured().outcomes(name)):
-                continue  # a listener sent it outside the load
             for class_name, requests in (senders if total[OK] else {"": self._all}).items():
                 attempts = 0 if requests[name][OK] else self._attempts(name, requests[name])
                 if _is_systematic(attempts, similar[VARIABLE.sub("#", name)]) and not self._only_met_faults(name):
