@@ -3,7 +3,7 @@
     python -m benchmarks.against ../released        that checkout needs its `make setup`
 
 Both versions run their benchmark at the same time on the same core, so a change of the machine's speed affects both.
-Give this checkout to see the remaining noise. Exit code 1 if a row is more than 5% slower.
+Give this checkout to see the remaining noise. Exit code 1 if a row is more than 3% slower.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from benchmarks import compare
 from benchmarks.http_traffic import traffic
 
 ROOT: Final = Path(__file__).resolve().parents[1]
-MAX_RATIO: Final = 1.05
+MAX_RATIO: Final = 1.03
 
 # Released benchmarks have no common machine-readable output, but they all log a round in this form.
 _COST: Final = re.compile(r"swarmproof: ([\d.]+) µs")
@@ -46,6 +46,7 @@ def rows(seconds: int) -> dict[str, list[str]]:
     for name, requests in traffic.ROWS.items():
         commands[requests.title] = ["-m", "benchmarks.http_traffic", f"--rows={name}", *once]
     commands["gRPC"] = ["-m", "benchmarks.grpc_calls", *once]
+    commands["JSON-RPC"] = ["-m", "benchmarks.rpc_calls", *once]
     commands["event streams"] = ["-c", _STREAMS, str(seconds)]
     return commands
 
