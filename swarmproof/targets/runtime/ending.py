@@ -15,8 +15,26 @@ class Terminated(BaseException):
     """SIGTERM or SIGHUP: stop now, but clean up."""
 
 
+class Interrupted(KeyboardInterrupt):
+    """Something other than Ctrl-C ends the load in the same way. `cause` names it for the user."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__()
+        self.cause = cause
+
+
+def is_hangup_ignored() -> bool:
+    """Whether this process runs under `nohup` or the like."""
+    return any(signal.getsignal(number) == signal.SIG_IGN for number in _HANGUP)
+
+
+def terminating_signals() -> tuple[signal.Signals, ...]:
+    """Return SIGTERM, and SIGHUP unless it is ignored."""
+    return (signal.SIGTERM,) if is_hangup_ignored() else (signal.SIGTERM, *_HANGUP)
+
+
 def install_signal_handlers() -> None:
-    """Turn SIGTERM and SIGHUP into Terminated, in the main thread."""
+    """Turn the `terminating_signals` into Terminated, in the main thread."""
 
     def raise_terminated(number: int, _frame: FrameType | None) -> None:
         if number in _HANGUP:  # the shell and the kernel each send one; the second would interrupt the cleanup
@@ -24,7 +42,7 @@ def install_signal_handlers() -> None:
         raise Terminated
 
     if threading.current_thread() is threading.main_thread():
-        for number in (signal.SIGTERM, *_HANGUP):
+        for number in terminating_signals():
             signal.signal(number, raise_terminated)
         # A shell starts background jobs with SIGINT ignored; a supervisor that is told to stop should stop.
         signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -17,6 +17,8 @@ import sys
 
 PR_SET_PDEATHSIG = 1  # <linux/prctl.h>
 EXIT_NOT_FOUND = 127  # what a shell says for a command that it could not start
+#: If this variable is set, the command does not inherit an ignored SIGHUP. Nor does it see the variable.
+RESET_HANGUP_VARIABLE = "SWARMPROOF_RESET_SIGHUP"
 
 
 def become(user: str) -> None:
@@ -55,6 +57,8 @@ def main() -> None:
     for name in ("SIGPIPE", "SIGXFSZ"):
         if hasattr(signal, name):
             signal.signal(getattr(signal, name), signal.SIG_DFL)
+    if os.environ.pop(RESET_HANGUP_VARIABLE, ""):
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
     try:
         os.execvp(command[0], command)
     except OSError as error:

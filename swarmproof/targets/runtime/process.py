@@ -12,9 +12,11 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from swarmproof.core.redaction.logs import WITHHELD, are_logs_private, quote_output, read_tail
+from swarmproof.targets.runtime.ending import is_hangup_ignored
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant
+from swarmproof.targets.runtime.launcher import RESET_HANGUP_VARIABLE
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
 from swarmproof.targets.runtime.node import Child, Delivery, Node, NodeSpec, Result, Usage
 from swarmproof.targets.runtime.node import State as State  # noqa: PLC0414
@@ -68,6 +70,9 @@ class LocalRuntime:
         self._within = within
 
     def create(self, spec: NodeSpec) -> Node:
+        if is_hangup_ignored():
+            # A fault that sends SIGHUP must work under `nohup` too. No terminal's hangup reaches the node's session.
+            spec = spec._replace(env={**(spec.env or {}), RESET_HANGUP_VARIABLE: "1"})
         return ChildProcess(**spec._asdict(), guard=self._guard, within=self._within)
 
 

@@ -27,6 +27,7 @@ from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.redaction import HIDDEN, redact, remember_secret
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.plain_text import printable
+from swarmproof.targets.runtime.ending import terminating_signals
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
 from swarmproof.workloads.resources.documents import is_token, leaves, marker, members, name_of
 from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path
@@ -404,7 +405,7 @@ class OwnSession:
         if threading.current_thread() is not threading.main_thread():
             yield
             return
-        numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+        numbers = (signal.SIGINT, *terminating_signals())
         self._handlers = {number: signal.signal(number, self._on_signal) for number in numbers}
         try:
             yield

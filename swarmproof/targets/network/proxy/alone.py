@@ -10,6 +10,7 @@ from swarmproof.targets.network.proxy.link import Link
 from swarmproof.targets.network.proxy.loop import Loop
 from swarmproof.targets.network.proxy.toxics import ToxicMistake, needs_frames, parse_toxics
 from swarmproof.targets.network.proxy.toxics.http import ActiveRule, split_http
+from swarmproof.targets.runtime.ending import terminating_signals
 
 MAX_PORT = 65535
 
@@ -59,7 +60,7 @@ def serve_alone(listen: str, upstream: str, toxics: Sequence[str], say: Callable
         raise ToxicMistake(f"cannot listen on {listen}: {reason}; choose another port (0 picks a free one)") from error
     link.set_toxics(chosen)
     link.set_rules(rules)
-    loop.stop_on([signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+    loop.stop_on([signal.SIGINT, *terminating_signals()])
     words = f", {', '.join(toxics)}" if toxics else ""
     say(f"proxy listening on {link.address[0]}:{link.address[1]} for {asked[0]}:{asked[1]}{words}")
     loop.run()
