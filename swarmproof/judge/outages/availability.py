@@ -125,6 +125,7 @@ class Availability(Timeline):
 
     The seconds before `usual_until` show what is usual; by default, the first two with a success do. Failures before
     `warm_s`, the end of the warm-up, are not usual. Requests in flight may have been broken off at `faults_s`.
+    Successes after `cutoff_s` are ignored, as if their users had been stopped then.
     """
 
     def __init__(
@@ -136,6 +137,7 @@ class Availability(Timeline):
         usual_until: int | None = None,
         warm_s: float = 0.0,
         faults_s: Sequence[float] = (),
+        cutoff_s: float = math.inf,
         history: UserHistory | None = None,
         pause: Pause = lambda: None,
     ) -> None:
@@ -143,6 +145,8 @@ class Availability(Timeline):
         #: By how much every time can be wrong.
         self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
         successes, others = self._read(names, history, pause)
+        if cutoff_s < math.inf:
+            successes = [burst for burst in successes if burst[0] <= cutoff_s]
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
         usual = self.histogram(None, self.usual_until)
         #: The time in which a response usually comes, and the least that it takes.
@@ -156,6 +160,8 @@ class Availability(Timeline):
         self.in_flight_s = max(GAP_S, self.usual_s)
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
         others = [burst for burst in others if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)]
+        if cutoff_s < math.inf:
+            others = list(self._cut_off(others, cutoff_s, stalled_s))
         if faults_s:
             slow = sorted((burst.first_ended_s, _took_s(burst)) for burst in others if burst.ending == Ending.SUCCEEDED)
             others = [self._since_fault(burst, faults_s, slow) for burst in others]
@@ -236,6 +242,16 @@ class Availability(Timeline):
             if len(successes) > 2 * coalesced + _MANY:  # keeps many names together as small as one
                 coalesced = len(successes := _coalesced(successes))
         return sorted(successes), others
+
+    def _cut_off(self, bursts: Iterable[Burst], cutoff_s: float, stalled_s: float) -> Iterator[Burst]:
+        """Replace the successes after `cutoff_s` by abandoned requests if they were overdue by then, or drop them."""
+        overdue_s = max(stalled_s, HANGS_S, self.histogram(None, int(cutoff_s)).percentile_us(99) / US_PER_S)
+        for burst in bursts:
+            if burst.ending != Ending.SUCCEEDED or burst.first_ended_s <= cutoff_s:
+                yield burst
+            elif cutoff_s - burst.first_sent_s > overdue_s:
+                sent_s = burst.first_sent_s, min(burst.last_sent_s, cutoff_s)
+                yield Burst(Ending.ABANDONED, burst.requests, cutoff_s, cutoff_s, *sent_s)
 
     def _was_overdue(self, burst: Burst, stalled_s: float) -> bool:
         """Whether requests had waited for longer than replies take when their users were stopped."""

@@ -7,6 +7,7 @@ examined, whatever the target was: only the users' requests show what depends on
 import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from operator import attrgetter
 from typing import Final
 
@@ -57,6 +58,7 @@ class Outages:
         self.requests = requests
         #: The impact of each fault that took effect, in the order of time.
         self.impacts = windows_of(faults, requests)
+        requests.note_heals(impact.fault.healed_ns or 0 for impact in self.impacts)
         found = find_incidents(requests, [impact.begin_s for impact in self.impacts])
         self.closing = Closing(requests, self.impacts, found)
         #: What the requests show by themselves, whatever caused it.
@@ -96,6 +98,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
     disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
     for name in tracked("analysing outages", requests.names):
         stalls = [stall for stall in find_stalls(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
+        stalls = [replace(stall, has_ended=False) if stall.end_s > requests.cutoff_s else stall for stall in stalls]
         examine(name, timeline(requests.subjects.get(name, [name])), whole, impacts, stalls)
     incidents = sorted(known, key=_FIRST_S)
     for impact in impacts:

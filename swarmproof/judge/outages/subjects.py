@@ -1,6 +1,8 @@
 """Which request names of a run are examined for outages, alone and together."""
 
+import math
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from functools import partial
 from typing import Final
 
@@ -41,6 +43,8 @@ class Requests:
         self.bound_s = recovery_deadline(info).within_s
         self.warm_s = (self.load.warm_up_end_ns or 0) / NS_PER_S
         self.timeline = partial(Availability, latency, end_s=self.end_s, warm_s=self.warm_s, pause=pause)
+        #: Later successes show no recovery.
+        self.cutoff_s = math.inf
         evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]
         last = {name: max(latency.seconds(name), default=0) for name in rows}
         calls = {name: at_s for name, at_s in last.items() if not evidence.is_connection_attempt(name)}
@@ -50,6 +54,13 @@ class Requests:
         self.subjects = _subjects(latency, ordinary)
         asked = (name for name in ordinary if name not in evidence.intervals and name not in evidence.one_way)
         self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
+
+    def note_heals(self, heals_ns: Iterable[int]) -> None:
+        """A fault that outlasts the load is healed while the users stop. What succeeds then proves no recovery."""
+        end_ns = self.load.end_ns
+        if end_ns and self.latency.has_bursts and any(at_ns >= end_ns for at_ns in heals_ns):
+            self.cutoff_s = end_ns / NS_PER_S
+            self.timeline = partial(self.timeline, cutoff_s=self.cutoff_s)
 
     def working(self, until: int) -> list[str]:
         """Return the names with responses, without those that only failed and did so before this second too.

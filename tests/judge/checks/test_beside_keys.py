@@ -103,7 +103,8 @@ def test_what_a_lost_worker_may_have_done_convicts_nobody(tmp_path: Path) -> Non
 def test_transactions_that_write_count_for_liveness(steps: Any, verdict: str, tmp_path: Path) -> None:
     healed_s = 4.0
     start_ns = time.monotonic_ns() - int((healed_s + 0.5) * S)
-    run = write_run(tmp_path, [], faults=[fault(1, 1.0, start_ns)], start_ns=start_ns)
+    load = {"start_ns": start_ns, "end_ns": time.monotonic_ns()}
+    run = write_run(tmp_path, [], faults=[fault(1, 1.0, start_ns)], start_ns=start_ns, facts={"load": load})
     log = EventLog(run.events_dir / "w.msgpack", "w")
     log.complete(log.invoke(1, LIST_APPEND, TRANSACTION, value=steps), "ok", value=steps)
     log.close()

@@ -307,13 +307,14 @@ def check_writes(case: Case, bound_s: float) -> Check | None:
         "writes_acknowledged_after": len(done),
         "bound_s": bound_s,
     }
-    if len(done):
+    is_after_load = last >= (case.info.load.end_ns or math.inf)  # users that are stopping prove no recovery
+    if len(done) and not is_after_load:
         took_s = (int(done.min()) - last) / NS_PER_S
         evidence["first_write_after_s"] = round(took_s, 3)
         if took_s <= bound_s:
             return Check(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal", evidence)
     watched_s = (max(case.info.load.end_ns or 0, int(np.where(ret != NEVER, ret, call).max())) - last) / NS_PER_S
-    if watched_s * NS_PER_S < chance_ns:
+    if is_after_load or watched_s * NS_PER_S < chance_ns:
         return Check(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it", evidence)
     if not tried:
         when = "after the last heal" if not after.any() else f"in the {bound_s:g} s after the last heal"
@@ -365,6 +366,10 @@ def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowled
     first_ns, last_fault = impacts[0].fault.requested_ns, impacts[-1].fault
     effect_ns = last_fault.effect_ns or last_fault.requested_ns
     healed_ns = max(impacts[-1].healed_s * NS_PER_S, effect_ns)
+    if healed_ns >= (load_end_ns := case.info.load.end_ns or math.inf):  # the heal released the later ones
+        is_late = acknowledged > load_end_ns
+        failed = np.concatenate([failed, acknowledged[is_late & (sent < load_end_ns)]])
+        sent, acknowledged = sent[~is_late], acknowledged[~is_late]
     if not len(sent) or (last_ns := int(acknowledged.max())) >= healed_ns:
         return False
     load = case.info.load
