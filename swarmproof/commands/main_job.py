@@ -12,6 +12,7 @@ from types import FrameType
 from typing import Final
 
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
+from swarmproof.targets.runtime.ending import Interrupted
 from swarmproof.targets.runtime.program import Errors, run_as_program
 
 NAME: Final = "main"
@@ -23,11 +24,11 @@ def _stop_like_locust() -> None:
     """SIGTERM ends the load as Ctrl-C does, with a verdict."""
     last = float("-inf")
 
-    def interrupt(_number: int, _frame: FrameType | None) -> None:
+    def interrupt(number: int, _frame: FrameType | None) -> None:
         nonlocal last
         before, last = last, time.monotonic()
         if last - before > SAME_SIGNAL_WITHIN_S:
-            raise KeyboardInterrupt
+            raise Interrupted("SIGTERM") if number == signal.SIGTERM else KeyboardInterrupt
 
     signal.signal(signal.SIGINT, interrupt)
     signal.signal(signal.SIGTERM, interrupt)

@@ -21,6 +21,7 @@ from swarmproof.records.measurements.violations import Violation, read_violation
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
+from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run.progress import read_totals
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
 from swarmproof.records.run.run_info import RunInfo
@@ -314,6 +315,8 @@ def _leave_out_warm_up(contents: Contents) -> None:
 def _why_unfinished(contents: Contents) -> str:
     """One sentence about a run that has not ended as runs do, "" for all others."""
     info, run = contents.info, contents.run
+    if info.ending.cause == TERMINATED and not contents.verdict:
+        return "the run did not finish: a signal terminated it, so these results are partial"
     is_supervised = info.start_ns is not None
     if (info.end_ns if is_supervised else info.load.end_ns) is not None or contents.verdict:
         return ""

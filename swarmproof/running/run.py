@@ -55,12 +55,23 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     with ExitStack() as at_end:
         with _start(request, resolved, printer, pod_workers) as session:  # the services, in dependency order
             at_end.callback(session.warn_of_missing_exports)
+            at_end.enter_context(_noting_termination(session))
             session.load()  # Locust, with the faults on schedule
             session.settle()  # heal, run the final reads, stop the services
         exit_code = session.conclude()  # check the records and report
         with suppress(KeyboardInterrupt, Terminated):  # the verdict remains
             session.export()
     return exit_code, session.contents
+
+
+@contextmanager
+def _noting_termination(session: Session) -> Iterator[None]:
+    try:
+        yield
+    except (KeyboardInterrupt, Terminated):
+        with undisturbed():
+            session.note_termination()
+        raise
 
 
 def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:

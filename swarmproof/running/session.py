@@ -1,5 +1,6 @@
 """One test: follows Locust while it runs, injects the faults on schedule, runs the final reads and concludes."""
 
+import shlex
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
@@ -11,22 +12,26 @@ from swarmproof.core.details import wants_details
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation, append_observation
-from swarmproof.records.run.phases import CurrentPhase
+from swarmproof.records.run.phases import TERMINATED, CurrentPhase, Ending
 from swarmproof.records.run.progress import ProgressReader
+from swarmproof.records.run.read_protocol import LOADING, ReadStatus
 from swarmproof.records.run.run_info import (
     Action,
     FinalRead,
     LocustSettings,
     Origin,
     RunInfo,
+    update_load_info,
     update_run_info,
     write_run_info,
 )
 from swarmproof.records.run.service_kinds import FAILED_HARNESS
 from swarmproof.records.run.traffic import TRAFFIC_JSON
-from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.step_progress import publishing
+from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
@@ -46,6 +51,7 @@ from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.watch.leadership import LeadershipLog
 from swarmproof.running.watch.traffic_watch import watch_if_needed
 from swarmproof.targets.disks import lost_disks
+from swarmproof.targets.runtime.ending import Interrupted
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
 
 if TYPE_CHECKING:
@@ -131,15 +137,15 @@ class Session:
             length_s = min(filter(None, (self._plan.load.run_time, self._request.resolved.stages_s)), default=None)
             with LiveProgress(printer, clusters, length_s, active=active, upcoming=upcoming) as live:
                 self._follow(live)
-        except KeyboardInterrupt:
+        except KeyboardInterrupt as interrupt:
             if self._request.launch.is_main_job and not ProgressReader(self._supervisor.run).read_new():
-                self._printer.say("Ctrl-C before any load: there is nothing to check")
+                self._printer.say("stopped before any load: there is nothing to check")
                 self._read_phase.release_locust()
                 fleet.stop()
                 raise
             is_over = self._read_phase.is_ready or (self._phases and self._phases.has_ended_load)
             self._interrupted |= not is_over
-            self._announce_ctrl_c("finishing the final reads" if is_over else "ending the load early")
+            self._announce(interrupt, "finishing the final reads" if is_over else "ending the load early")
             if self._request.launch.is_main_job:
                 finish_failover(self._supervisor, self._run)
             self._read_phase.end_load()
@@ -152,26 +158,45 @@ class Session:
             self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
             self._read_phase.end_load()
 
-    def _announce_ctrl_c(self, doing: str) -> None:
+    def _announce(self, interrupt: KeyboardInterrupt, doing: str) -> None:
         self._has_seen_ctrl_c = True
-        self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
+        if isinstance(interrupt, Interrupted):
+            self._printer.say(f"{interrupt.cause}: {doing}; the verdict follows")
+        else:
+            self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
 
     def settle(self) -> None:
         """Heal the faults, run the final reads, and stop Locust and the targets."""
         with self._watching:
             try:
                 self.read_back()
-            except KeyboardInterrupt:
+            except KeyboardInterrupt as interrupt:
                 if self._has_seen_ctrl_c:
                     raise
-                self._announce_ctrl_c("finishing the final reads")
+                self._announce(interrupt, "finishing the final reads")
                 self.read_back()
         self._stop()
         self.note_end()
 
     def abandon(self) -> None:
-        """Let Locust remove the test's data, if it is still running. Call it before the targets are stopped."""
+        """Let Locust remove the test's data, and end it before its users can meet the shutdown of the targets."""
         self._read_phase.abandon()
+        self._fleet.kill()
+
+    def note_termination(self) -> None:
+        """Record that a signal has ended the run without a verdict. Call it when its processes are gone."""
+        run = self._run
+        if not run.file(RECORDS_JSON).exists():
+            self.note(RunInfo(interrupted=True, ending=Ending(cause=TERMINATED)).to_json())
+            remote = len(self._pods.sessions) if self._pods else self._request.launch.expect_workers
+            if remote and (ReadStatus.read(run) or ReadStatus()).stage == LOADING:
+                # Their last writes are missing, though other workers may have recorded reads of them.
+                names = [f"remote worker {number + 1}" for number in range(remote)]
+                with self._writing(RUN_JSON):
+                    update_load_info(run, LoadInfo(unsalvaged_workers=names))
+        if run.file(PROGRESS_JSONL).exists() and not run.file(VERDICT_JSON).exists():
+            command = f"swarmproof check {shlex.quote(str(run.path))}"
+            self._printer.warn(f"the run was terminated without a verdict; `{command}` reports what was recorded")
 
     def _stop(self) -> None:
         self._read_phase.end_locust()
@@ -310,7 +335,7 @@ class Session:
         is_running = not self._fleet.finished.wait(LOOK_AGAIN_S)
         self._fleet.output.show_new()
         if is_running and self._supervisor.ended.is_set():
-            raise KeyboardInterrupt  # `swarmproof down` acts as Ctrl-C
+            raise Interrupted("swarmproof down")
         return is_running
 
     def _read_progress(self, live: LiveProgress) -> None:
@@ -320,7 +345,9 @@ class Session:
             if not self._supervisor.progress:
                 self._begin(int(line.get("start_ns", line["at_ns"])))
             self._supervisor.progress, self._progress_at = line, time.monotonic()
-        if self._phases:
+        if self._phases:  # the schedule has begun
+            self._read_phase.heal_after_load()
+        if self._phases and not self._read_phase.has_load_ended:
             self._phases.look(has_progress=bool(lines))
             live.phase = self._supervisor.phase
         for line in lines[-1:]:

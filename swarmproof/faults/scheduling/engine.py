@@ -152,10 +152,16 @@ class FaultEngine:
             active.done.wait()
         return [active.record.chosen for active in healed]
 
-    def end_load(self) -> None:
-        """The load is over: nothing new begins, everything is healed. Returns when that is done. Idempotent."""
+    def begin_healing(self) -> None:
+        """The load is over: inject nothing more, and heal all faults in the background. Idempotent."""
         with self._deciding:  # what was decided before is among those to be healed
             self._ending.set()
+        for active in self._unfinished():
+            active.heal_now()
+
+    def end_load(self) -> None:
+        """Like `begin_healing`, but return only when everything is healed."""
+        self.begin_healing()
         if self._scheduler is not None:
             self._scheduler.join()
         for waiting in self._waiting:

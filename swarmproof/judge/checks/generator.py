@@ -19,6 +19,7 @@ from swarmproof.records.measurements.evidence import LATE_UNMEASURED
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.phases import TERMINATED, Ending
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -66,7 +67,7 @@ def check(case: "Case") -> Check | None:
                 "raise `cpu_limit` in [load.kubernetes], or add workers",
             )
         )
-    found = list(_of_workers(load))
+    found = list(_of_workers(load, case.info.ending))
     not_checked = []
     if load.unsent_files:
         troubles.append(
@@ -141,13 +142,13 @@ def _of_tasks(case: "Case") -> Iterator[str]:
         yield f"{grouped(late)} tasks started late in a user class that reported no request"
 
 
-def _of_workers(load: LoadInfo) -> Iterator[Observation]:
+def _of_workers(load: LoadInfo, ending: Ending) -> Iterator[Observation]:
     if lost := load.lost_workers:
         text = f"{len(lost)} workers were lost; their unsaved samples are missing from the percentiles"
         yield Observation(LOST_WORKER, ", ".join(lost), text)
     for worker in load.returned_workers:
         yield Observation(RETURNED_WORKER, worker, f"the worker {worker} was cut off from the master for a time")
-    if load.role and load.start_ns is not None and load.end_ns is None:
+    if load.role and load.start_ns is not None and load.end_ns is None and ending.cause != TERMINATED:
         text = "the process that controlled the load died before it could end the run: the records stop there"
         yield Observation(UNFINISHED_RUN, "", text)
 

@@ -10,10 +10,12 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.observations.rules import UNFINISHED_RUN
 from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation
+from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.records.storage.damage import is_unfinished
 
 NAME: Final = "records"
+_AFTER_TERMINATION: Final = "run it again; to end a run early with a verdict, use `swarmproof down` or one Ctrl-C"
 
 
 def check(case: Case) -> Check | None:
@@ -23,7 +25,10 @@ def check(case: Case) -> Check | None:
         source = "the first line of the export" if case.protocol is None else RUN_JSON
         text = f"{source} is damaged: invalid value for {name_some(damaged)}"
         found.append(Observation(DAMAGED_RECORDS, RUN_JSON, text))
-    if is_unfinished(case.info) and case.info.load.end_ns is not None:  # the check `generator` reports the load's end
+    if case.info.ending.cause == TERMINATED:
+        text = "the run did not finish: a signal terminated it, so these results are partial"
+        found.append(Observation(UNFINISHED_RUN, "", text, next_step=_AFTER_TERMINATION))
+    elif is_unfinished(case.info) and case.info.load.end_ns is not None:  # the check `generator` reports the load's end
         found.append(Observation(UNFINISHED_RUN, "", "the run did not finish: its supervisor recorded no end"))
     if not found:
         return None

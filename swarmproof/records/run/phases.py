@@ -33,6 +33,8 @@ SCRIPT: Final = "script"
 BY_HAND: Final = "by hand"
 #: A threshold with `abort`, or a failure of the harness.
 ABORTED: Final = "aborted"
+#: SIGTERM, SIGHUP or a second Ctrl-C ended the whole run before its records were complete.
+TERMINATED: Final = "terminated"
 
 
 class Phase(JsonRecord):

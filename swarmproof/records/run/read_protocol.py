@@ -71,6 +71,11 @@ def end_load_file(run: RunDirectory) -> Path:
     return run.nodes_dir / ".end-load"
 
 
+def load_ended_file(run: RunDirectory) -> Path:
+    """Return the path of the file that Locust creates when the load has ended, before `on_stop` and `test_stop`."""
+    return run.nodes_dir / ".load-ended"
+
+
 def release_file(run: RunDirectory) -> Path:
     """Return the path of the file that tells Locust to wait for no further task."""
     return run.nodes_dir / ".read-released"

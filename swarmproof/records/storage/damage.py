@@ -9,6 +9,7 @@ from typing import Final
 
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
+from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run.progress import read_totals
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import (
@@ -53,7 +54,9 @@ def open_salvaged(source: RunDirectory) -> tuple[SalvagedRun, RunInfo]:
 
 
 def is_unfinished(info: RunInfo) -> bool:
-    """Return whether a load began, and its generator or its supervisor has not recorded an end."""
+    """Return whether the run was terminated, or a load began and its generator or supervisor recorded no end."""
+    if info.ending.cause == TERMINATED:
+        return True
     load = info.load
     has_begun = bool(load.role) and load.start_ns is not None
     return (has_begun and load.end_ns is None) or (bool(info.plan) and has_begun and info.end_ns is None)

@@ -1,6 +1,6 @@
 """The supervisor's side of the final reads, for ledgers, invariants and stores alike.
 
-    the load ends -> heal -> wait for the clusters -> read ledgers and invariants -> read stores
+    the load ends -> heal, while the users stop -> wait for the clusters -> read ledgers and invariants -> read stores
 
 The Locust process that ran the load does the reading (`swarmproof.load.fleet.final_reading`). If it is gone, a new
 process reads the stores. Ledgers and invariants then stay unread, because they need the state of the script.
@@ -21,6 +21,7 @@ from swarmproof.records.run.read_protocol import (
     READY,
     STORES,
     ReadStatus,
+    load_ended_file,
     read_answers,
     release_file,
     skip_clean_up_file,
@@ -52,6 +53,8 @@ class ReadPhase:
         self._stop_timeout_s = stop_timeout_s
         self._lines_shown, self._ends_early = 0, False
         self._has_reached_stores = False
+        #: Whether Locust has told its users to stop.
+        self.has_load_ended = False
         self._late_nodes: dict[str, list[str]] | None = None
         self._result: dict[str, Any] | None = None
 
@@ -62,6 +65,12 @@ class ReadPhase:
             self._say(line)
             self._lines_shown += 1
         return status
+
+    def heal_after_load(self) -> None:
+        """Begin to heal if the load has ended: `on_stop` and `test_stop` may wait for a server that has a fault."""
+        if not self.has_load_ended and load_ended_file(self._run).exists():
+            self.has_load_ended = True
+            self._supervisor.engine.begin_healing()
 
     def why_faults_wait(self) -> str:
         """Return why scheduled faults must be delayed, or "". The fault engine's threads call it."""
@@ -141,7 +150,6 @@ class ReadPhase:
         if problem := self._wait_for_clean_up():
             self._say(f"warning: Locust {problem} and was killed, so objects of the test may remain")
         fleet.output.show_new()
-        fleet.kill()
 
     def _wait_for_clean_up(self) -> str:
         """Return why Locust has not exited, or ""."""
@@ -161,6 +169,7 @@ class ReadPhase:
         return "" if self._has_exited(_LISTED_WITHIN_S) else f"did not end within {_LISTED_WITHIN_S:g} s"
 
     def _has_exited(self, timeout_s: float) -> bool:
+        self.heal_after_load()
         self._fleet.output.show_new()
         return self._fleet.commander.wait_for_exit(timeout_s)
 

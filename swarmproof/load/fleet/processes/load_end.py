@@ -1,5 +1,6 @@
 """When and why the load of a test ended, and the observations about an early or slow end."""
 
+import contextlib
 import time
 from dataclasses import dataclass
 from typing import Any, Final
@@ -9,6 +10,7 @@ import gevent
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.records.run.load_kinds import EARLY_END, SLOW_STOP
 from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.read_protocol import load_ended_file
 from swarmproof.records.run_directory import RunDirectory
 
 #: A load that stops this close to its run time is complete.
@@ -42,6 +44,9 @@ class LoadEnd:
         """Call it in the greenlet that stops the test. After a signal, Locust announces `is_quitting` before that."""
         options = self.environment.parsed_options
         self.stopping_ns = time.monotonic_ns()
+        if run and is_planned(options):
+            with contextlib.suppress(OSError):  # the supervisor then heals the faults when the users have stopped
+                load_ended_file(run).touch()
         elapsed_s, run_time_s = (self.stopping_ns - start_ns) / 1e9, getattr(options, "run_time", None) or 0
         is_complete = self.is_planned or gevent.getcurrent() is self.environment.runner.shape_greenlet
         is_early = elapsed_s < run_time_s - _EARLY_BY_S and not (self.has_setup_timed_out or is_complete)

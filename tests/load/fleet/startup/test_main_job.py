@@ -103,6 +103,14 @@ def test_ctrl_c_during_the_failover_gives_a_verdict_and_leaves_nothing(locust: L
     assert_ended(started)
 
 
+@pytest.mark.extended
+def test_sigterm_gives_a_verdict_and_is_not_called_ctrl_c(locust: Locust, run: RunDirectory) -> None:
+    process = locust("--headless -u 20 -t 300s")
+    wait_for_load(run)
+    assert_valid(run, kills=0, exit_code=process.stop(WITHIN_S))
+    assert b"Ctrl-C" not in process.popen.stdout.read()
+
+
 @pytest.mark.further
 def test_a_host_that_no_user_speaks_to_is_refused(locust: Locust, run: RunDirectory) -> None:
     assert locust("--headless -H http://127.0.0.1:1").wait(WITHIN_S) == 3
