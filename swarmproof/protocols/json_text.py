@@ -35,7 +35,10 @@ _SHALLOW_BYTES = 2 * MAX_DEPTH
 _TOO_DEEP = f"nested deeper than {MAX_DEPTH} levels"
 # All digits look alike after this table, so that one substring search finds a long run of them. So do opening brackets.
 _ALIKE = bytes.maketrans(b"123456789{", b"000000000[")
-# The same for everything that can precede a number.
+#: For a fast path that cannot afford a call: orjson is exact unless the translated text contains LONG_DIGITS.
+DIGITS_ALIKE: Final = bytes.maketrans(b"-123456789", b"0" * 10)
+LONG_DIGITS: Final = b"0" * 20
+# Everything that can precede a number looks alike after this table.
 _SEPARATORS_ALIKE = bytes.maketrans(b"[:,\t\r\n", b"      ")
 # The shortest decimal integer that may lie beyond 64 bits (-2**63 has 19 digits, 2**64 has 20).
 _LONG_NUMBER = b"0" * 19

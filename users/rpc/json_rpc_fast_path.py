@@ -7,7 +7,7 @@ from collections.abc import Collection
 from time import monotonic_ns
 from typing import Any, Final
 
-from orjson import dumps
+from orjson import dumps, loads
 
 from swarmproof.load.connections.batched import BatchedConnection
 from swarmproof.load.connections.connection import RECV_BYTES
@@ -16,7 +16,7 @@ from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import ConnectionLost
 from swarmproof.load.timing.departures import MOST_TOGETHER
 from swarmproof.protocols.calls.messages import Reply
-from swarmproof.protocols.json_text import load_as_stdlib
+from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
 from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
@@ -45,11 +45,13 @@ class JsonRpcConnection(BatchedConnection):
         call, size = None, len(data)
         if size > 4 and data[0] == FIN_TEXT and self.session.is_plain:
             length = data[1]
+            # `partition` is faster than `find` and `in`.
+            load = load_as_stdlib if data.translate(DIGITS_ALIKE).partition(LONG_DIGITS)[1] else loads
             try:
                 if length == size - 2 and length < 126:
-                    message = load_as_stdlib(data[2:])
+                    message = load(data[2:])
                 else:
-                    message = load_as_stdlib(data[4:]) if length == 126 and data[2] << 8 | data[3] == size - 4 else None
+                    message = load(data[4:]) if length == 126 and data[2] << 8 | data[3] == size - 4 else None
                 request_id, result = message["id"], message["result"]
                 if "error" not in message and type(request_id) is int:
                     call = self._pending.pop(request_id)
