@@ -39,7 +39,6 @@ from swarmproof.running.launcher.locust_process import LocustFleet
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load import describe_load
-from swarmproof.running.phases.slow_start import SlowStart
 from swarmproof.running.phases.watch import PhaseWatch
 from swarmproof.running.preloading import preload_conclusion
 from swarmproof.running.reads.read_back import print_cleanup, print_preflight
@@ -364,13 +363,9 @@ class Session:
         self._supervisor.service_watch.start(start_ns, self._supervisor.follows_fault)
         if self._traffic:
             self._traffic.note_load()
-        slow_start = SlowStart(self._supervisor.request_counts)
-        self._supervisor.engine.hold = lambda: (
-            self._read_phase.why_faults_wait()
-            or (slow_start.why_faults_wait() if self._supervisor.load_can_wait else "")
-        )
+        phases = self._phases = PhaseWatch(self._run, self._supervisor, self._request.resolved, start_ns)
+        self._supervisor.engine.hold = lambda: self._read_phase.why_faults_wait() or phases.why_faults_wait()
         self._supervisor.engine.begin(self._schedule, start_ns)
-        self._phases = PhaseWatch(self._run, self._supervisor, self._request.resolved, start_ns)
 
     def _fail_without_load(self) -> NoReturn:
         if refusal := self._fleet.refusal():
