@@ -41,7 +41,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             try:
                 if not (is_function and is_plain):
                     original(self, task)
-                elif (result := task(self._user if is_root else self)) is not None:
+                elif (result := task(self.user if is_root else self)) is not None:
                     note_result(life, result)
             except StopUser:
                 on_stop_user(self.user)
