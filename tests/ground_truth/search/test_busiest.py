@@ -29,7 +29,7 @@ def confirm(folder, case):
     front, back = CASES[case]
     locustfile = VISITOR + "        sum(range(2_000_000))\n" * (case == "generator")
     plan = write_plan(folder, locustfile, {"back": back, "front": f"worker {front} {{back.port}}"}, f"users = {USERS}")
-    series, goal = open_search(plan, ["p99 < 5s"], USERS)
+    series, goal = open_search(plan, ["p95 < 5s"], USERS)
     finder = Finder(series, goal)
     step = finder.bracket.passing = finder.bracket.measure(RATE_PER_S, True)
     return Result(finder, series).summary(), contents_of(step.trial)

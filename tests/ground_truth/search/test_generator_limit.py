@@ -12,7 +12,7 @@ from tests.ground_truth.search.runs import VISITOR, open_search, write_plan
 @pytest.mark.extended
 def test_only_a_saturated_step_at_the_final_level_counts(tmp_path):
     plan = write_plan(tmp_path, VISITOR, {"front": "worker thread 0"}, "users = 10")
-    series, goal = open_search(plan, ["p99 < 5s"], 10)
+    series, goal = open_search(plan, ["p95 < 5s"], 10)
     finder = Finder(series, goal)
     confirming = finder.bracket.passing = replace(finder.bracket.measure(5, True), generator="")
     for level, is_saturated in ((5, True), (2, False)):

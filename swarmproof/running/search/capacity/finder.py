@@ -15,6 +15,7 @@ from swarmproof.running.search.capacity.loads import (
     run_stages,
 )
 from swarmproof.running.search.capacity.overload import WATCHED_HOLDS, Recovery, read_recovery, stages_for
+from swarmproof.running.search.capacity.sample_size import MIN_REQUESTS
 from swarmproof.running.search.capacity.step import Step, read_step
 from swarmproof.running.search.capacity.users import Users
 from swarmproof.running.search.harness_errors import HarnessError
@@ -25,9 +26,10 @@ from swarmproof.targets.runtime.errors import TargetError
 FIRST_RATE_PER_S: Final = 20.0
 FIRST_USERS: Final = 4
 CONFIRMING_HOLDS: Final = 3
-#: A step is lengthened until it has so many requests, up to MAX_STRETCH_S.
-MIN_REQUESTS: Final = 40
+#: A pass on the way up is lengthened only so far, since a confirmation follows. So is a step without any sample.
 MAX_STRETCH_S: Final = 30.0
+#: Users' pauses vary, and a step that is just too short has to be repeated.
+_HOLD_MARGIN: Final = 1.25
 #: The first step under --fault waits this long for a failover. Later ones wait as long as it took.
 FIRST_FAILOVER_S: Final = 10
 #: How many light runs may pass until a system that we did not start has worked off its backlog.
@@ -39,6 +41,22 @@ DRAIN: Final = "drain"
 
 class Stuck(Exception):
     """The search cannot go on; the text says why."""
+
+
+def longer_hold_s(step: Step, hold_s: float) -> float:
+    """Return for how long to repeat a step that has too few samples; 0 if its outcome can be used."""
+    size = step.size
+    if size is None or size.share >= 1 or step.purpose == DRAIN:
+        return 0.0
+    if not size.present:
+        return MAX_STRETCH_S if hold_s < MAX_STRETCH_S else 0.0
+    each_s = _HOLD_MARGIN * max(hold_s, step.measured_s) / size.present
+    if not step.passed:  # a few more bad samples may decide it, long before it has them all
+        return min(each_s * size.needed, max(MAX_STRETCH_S, GROWTH * hold_s))
+    if step.purpose == "confirm":
+        return each_s * size.needed
+    is_short = size.present < MIN_REQUESTS and hold_s * _HOLD_MARGIN < MAX_STRETCH_S
+    return min(each_s * MIN_REQUESTS, MAX_STRETCH_S) if is_short else 0.0
 
 
 class Finder:
@@ -87,14 +105,34 @@ class Finder:
         return step
 
     def _step(self, level: float, purpose: str) -> Step:
-        if purpose != DRAIN:
-            self._drain()
+        """Run a step, and repeat it for longer until it has enough requests. The budget ends that."""
+        hold_s = self._hold_s(level)
+        if purpose == DRAIN:
+            return self._run(level, purpose, hold_s / 2)[0]
+        self._drain()
+        if purpose == "confirm":
+            hold_s = max(CONFIRMING_HOLDS * hold_s, self._confirming_s(level))
+        while True:
+            step, hold_s = self._run(level, purpose, hold_s)
+            if not hold_s:
+                return step
+
+    def _confirming_s(self, level: float) -> float:
+        """Estimate from the last passing step how long this level takes to have enough requests."""
+        for step in reversed(self.steps):
+            if step.passed and step.size and step.size.present:
+                return _HOLD_MARGIN * step.measured_s / step.size.share * step.level / level
+        return 0.0
+
+    def _run(self, level: float, purpose: str, hold_s: float) -> tuple[Step, float]:
+        """Return the step, and the hold with which to repeat it, or 0."""
         goal, cycle_s = self.goal, self._cycle_s()
         warm_up_s = goal.warm_up_s + (ARRIVALS_LEAD_S if goal.by_rate else min(cycle_s, MAX_STRETCH_S))
-        hold_s = self._hold_s(level) * {"confirm": CONFIRMING_HOLDS, DRAIN: 0.5}.get(purpose, 1)
         stages = [*self._lead_in(level), Stage(level, math.ceil(warm_up_s + hold_s + 0.4))]
         users = self._users.count_for(level)
-        trial = run_stages(self._series, goal, f"{purpose} {level_text(goal, level)}", stages, users)
+        trial = run_stages(
+            self._series, goal, f"{purpose} {level_text(goal, level)}", stages, users, warm_up_s=warm_up_s
+        )
         self._check_started(trial)
         skipped_s = sum(stage.duration_s for stage in stages[:-1]) + warm_up_s
         step = read_step(Step(level, users, purpose, trial), goal, skipped_s, self.steps)
@@ -106,13 +144,15 @@ class Finder:
         if goal.faults and self._failover_s is None and step.passed and trial.result is not None:
             times = [outage.recovery_s or outage.new_leader_s or 0 for outage in trial.result.outages]
             self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
+        if (longer_s := longer_hold_s(step, hold_s)) and step.size:
+            step.doubt = f"{step.size.present} samples are too few to decide; it needs a longer step"
         self.steps.append(step)
         reason = f": {step.reason}" if step.reason else ""
         delivered = (
             level_text(goal, step.throughput_per_s) if goal.by_rate else f"{per_second(step.throughput_per_s)}/s"
         )
         self._series.say(f"     {step.outcome}, {delivered} {goal.outcome}{reason}")
-        return step
+        return step, longer_s
 
     def _drain(self) -> None:
         """After an overload, wait until the lightest load passes again."""
@@ -156,8 +196,8 @@ class Finder:
 
     def _hold_s(self, level: float) -> float:
         cycle_s = self._cycle_s()
-        needed_s = MIN_REQUESTS / level if self.goal.by_rate else 2 * cycle_s
-        return max(self.goal.hold_s, min(MAX_STRETCH_S, needed_s))
+        needed_s = _HOLD_MARGIN * MIN_REQUESTS / level * (1 if self.goal.by_rate else cycle_s)
+        return max(self.goal.hold_s, min(MAX_STRETCH_S, max(needed_s, 2 * cycle_s)))
 
     def _ceiling(self, step: Step) -> float:
         goal = self.goal

@@ -27,10 +27,14 @@ class Stage(NamedTuple):
     duration_s: int
 
 
-def run_stages(series: Series, goal: Goal, label: str, stages: Sequence[Stage], users: int) -> Trial:
+def run_stages(
+    series: Series, goal: Goal, label: str, stages: Sequence[Stage], users: int, *, warm_up_s: float = 0
+) -> Trial:
     """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
     base = series.base
     load: dict[str, Any] = {"users": users, "spawn_rate": None, "warm_up": None, "stage": None, "rate": None}
+    if warm_up_s and not goal.faults:  # a fault needs the seconds before it as its baseline
+        load["warm_up"] = f"{warm_up_s:.3f}s"
     options = base.values["load"].get("options", {})
     options = {name: value for name, value in options.items() if key_of(name) != "rate_counts"}
     load |= {"rate_counts": TASKS if goal.unit == TASKS else None, "options": options or None}

@@ -16,6 +16,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.running.search.capacity.bracket import GROWTH
 from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.capacity.sample_size import SampleSize, sample_size
 from swarmproof.running.search.capacity.window import BACKLOG, SHORTFALL, Breach, Window, name_of
 from swarmproof.running.search.trial import Trial
 
@@ -68,6 +69,9 @@ class Step:
     is_hopeless: bool = False
     #: The most frequent error.
     failure: str = ""
+    measured_s: float = 0.0
+    #: None if its outcome does not depend on the number of requests.
+    size: SampleSize | None = None
 
     @property
     def passed(self) -> bool:
@@ -100,6 +104,8 @@ class Step:
             "requests_per_s": round(self.requests_per_s, 2),
             "fail_ratio": self.fail_ratio,
             **{name: None if time_s is None else round(time_s * 1000, 3) for name, time_s in times.items()},
+            "samples": self.size and self.size.present,
+            "samples_needed": self.size and self.size.needed,
             "generator_saturated": bool(self.generator),
         }
 
@@ -115,9 +121,10 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
         step.doubt = step.trial.error
         return step
     contents = contents_of(step.trial)
-    span = contents.latency.span()
+    store = contents.with_warm_up or contents.latency
+    span = store.span()
     start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
-    window = Window(contents.latency, start, max(start, end), math.ceil(span.end_s) + 1)
+    window = Window(store, start, max(start, end), math.ceil(span.end_s) + 1)
     step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
     step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
     step.breaches = list(window.breaches(goal, step.level if goal.by_rate else None))
@@ -125,21 +132,22 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     if (times := window.times()).total:
         step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
     step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
+    counted = list(step.breaches)
     for limit in goal.limits if not step.breaches else ():
-        samples = Samples.of(contents.latency, limit, [(start, window.until)], contents.latency.span())
+        samples = Samples.of(store, limit, [(start, window.until)], span)
         if (
             samples
             and limit.bounds_waits
             and (why := why_undecided(contents, limit) or why_values_are_missing(samples))
         ):
             step.breaches.append(Breach(name_of(limit), why))
-    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := why_inapplicable(contents.latency, limit)))
+    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
     step.doubt = next(unfit, step.doubt)
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}
     failures = sorted(contents.failures, key=lambda one: one.operation in expected)
     step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
-    whole = Window(contents.latency, math.floor(span.begin_s), window.end, window.until)
+    whole = Window(store, math.floor(span.begin_s), window.end, window.until)
     quickest = ((one, whole.measure(replace(one, metric="min", window_s=None))) for one in goal.latency_limits)
     step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
     services = ResourceReader(contents.run, start * 10**9).read(contents.latency.end_ns)
@@ -147,6 +155,9 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
+    step.measured_s = max(1.0, span.end_s - start)
+    if step.breaches == counted and not step.doubt:  # a hang, a crash or a wrong reply needs no further requests
+        step.size = sample_size(window, goal, counted)
     step.estimate = _estimate(step, goal)
     return step
 
@@ -187,11 +198,11 @@ def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: f
 
 
 def _cpu_share(contents: Contents, skipped_s: float) -> float:
-    """Progress lines have the mean since the start, which the idle beginning of a step lowers."""
+    """Progress lines have the mean since the start, which the idle beginning lowers unless it was a warm-up."""
     mean = contents.info.load.generator_cpu_share or 0.0
     used = [(line["elapsed_s"], line["elapsed_s"] * line.get("generator_cpu_share", 0)) for line in contents.progress]
     measured = [one for one in used if one[0] >= skipped_s - 0.6]
-    if len(measured) < 3:
+    if len(measured) < 3 or contents.info.load.warm_up_end_ns:
         return mean
     (first_s, first_cpu_s), (last_s, last_cpu_s) = measured[0], measured[-1]
     return float(max(mean, (last_cpu_s - first_cpu_s) / (last_s - first_s)))

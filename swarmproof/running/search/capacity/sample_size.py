@@ -1,0 +1,88 @@
+"""Whether a step had enough requests for its outcome.
+
+A percentile needs as many as in `compare`, and so does a ratio that allows the same share. Fewer can break a limit only
+if more of them were bad than that number allows.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from swarmproof.judge.checks.performance.limits import RATIOS, Limit
+from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.report.comparison.variation import LEAST_BEYOND, least_samples
+from swarmproof.running.search.capacity.goal import DEFAULT_FAILURES, Goal
+from swarmproof.running.search.capacity.window import SHORTFALL, Breach, Window, name_of
+
+#: No figure is taken from fewer requests.
+MIN_REQUESTS: Final = 40
+
+
+class SampleSize(NamedTuple):
+    """The requests, or values of a metric, that a step has for a limit and that it needs."""
+
+    present: int
+    needed: int
+
+    @property
+    def share(self) -> float:
+        return self.present / self.needed
+
+
+def sample_size(window: Window, goal: Goal, breaches: Sequence[Breach]) -> SampleSize | None:
+    """Return the size that decides: the smallest of a pass, the largest of a failure. None if a failure needs none."""
+    if not breaches:
+        sizes = (SampleSize(_counts(window, limit)[0], _needed(limit)) for limit in goal.limits)
+        return min(sizes, key=lambda size: size.share)
+    of_breaches = list(_of_breaches(window, goal, breaches))
+    return None if None in of_breaches else max(filter(None, of_breaches), key=lambda size: size.share)
+
+
+def _of_breaches(window: Window, goal: Goal, breaches: Sequence[Breach]) -> Iterator[SampleSize | None]:
+    limits = {name_of(limit): limit for limit in (DEFAULT_FAILURES, *goal.limits)}
+    for breach in breaches:
+        if breach.limit == SHORTFALL and not goal.by_rate:  # nothing succeeded, perhaps because all users were thinking
+            present, bad = _counts(window, DEFAULT_FAILURES)
+            yield None if bad else SampleSize(present, MIN_REQUESTS)
+        elif limit := limits.get(breach.limit):
+            present, bad = _counts(window, limit)
+            needed = _needed(limit)
+            if bad > round(_allowed_share(limit) * needed, 6) or bad == present > LEAST_BEYOND:
+                yield None
+            else:
+                yield SampleSize(present, needed)
+        else:
+            yield None
+
+
+def _allowed_share(limit: Limit) -> float:
+    """The share of the samples that may be beyond the limit. A mean is treated like the median."""
+    if limit.metric in RATIOS:
+        return limit.value
+    below = (limit.percent or {"min": 0, "mean": 50, "max": 100}[limit.metric]) / 100
+    return 1 - below if limit.is_upper else below
+
+
+def _needed(limit: Limit) -> int:
+    share = _allowed_share(limit)
+    if limit.window_s or not 0 < share < 1:  # a longer step adds nothing to a window
+        return MIN_REQUESTS
+    return max(MIN_REQUESTS, math.ceil(round(least_samples(100 * share), 3)))
+
+
+def _counts(window: Window, limit: Limit) -> tuple[int, int]:
+    """Count the samples of a limit, and those of them that failed or are beyond it."""
+    samples = Samples.of(window.store, limit, [(window.start, window.until)], window.store.span())
+    if samples is None:
+        return 0, 0
+    if not samples.info:
+        if limit.metric in RATIOS:
+            refused = samples.total_of(samples.refusals)
+            return sum(samples.outcomes) + refused, sum(samples.outcomes[1:]) + refused
+        total, above = samples.times.total, samples.times.above(limit.value * 1e6).total
+    elif limit.metric in RATIOS:
+        return samples.values.complete.count + samples.values.failed, samples.values.failed
+    else:
+        complete, slow = samples.values.complete, samples.values.incomplete.above(limit.value).count
+        total, above = complete.count + slow, complete.above(limit.value).count + slow
+    return total, above if limit.is_upper else total - above
