@@ -19,6 +19,7 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
+from swarmproof.load.fleet.recording.raised_calls import unreported_failure
 from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.recording.script_exceptions import (
     is_ours,
@@ -37,7 +38,6 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_greenlets,
     watch_threads,
 )
-from swarmproof.load.recording.raised_calls import unreported_failure
 from swarmproof.records.measurements.evidence import Evidence, Place
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.

@@ -20,12 +20,12 @@ from requests import Response
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.blocked_users import note_activity
 from swarmproof.load.fleet.recording.name_limit import renamed_error
+from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
-from swarmproof.load.recording.raised_calls import mark_failure_reported
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder

@@ -16,9 +16,9 @@ from gevent import getcurrent
 from locust import TaskSet, User
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.recording.raised_calls import unreported_failure
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.own_options import own_option
-from swarmproof.load.recording.raised_calls import unreported_failure
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
