@@ -55,7 +55,7 @@ def after_refusal(handle):
         (lambda: throw(sqlite3.ProgrammingError()), POSSIBLE),
         (lambda: throw(Fault(1, "no")), POSSIBLE),
         (lambda: throw(requests.HTTPError(response=requests.Response())), POSSIBLE),
-        (lambda: throw(type("ConnectionError", (Exception,), {})()), POSSIBLE),
+        (lambda: throw(type("ConnectionError", (Exception,), {"__module__": "locustfile"})()), POSSIBLE),
         (lambda: throw(FileNotFoundError(errno.ENOENT, "")), None),
         (lambda: throw(URLError(OSError(errno.EMFILE, ""))), None),
         (lambda: json.loads(""), None),

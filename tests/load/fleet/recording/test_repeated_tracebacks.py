@@ -56,4 +56,4 @@ def test_a_traceback_is_printed_once(tmp_path, command):
     assert output.count('{}["token"]') == 1, output
     assert output.count("1 / 0") == (0 if command.startswith(PLAN) else 1), "a plan has Locust's messages in its log"
     assert "× KeyError at users.py:23" in output
-    assert "9 of 20 users died" in answers_in(output)["test"]
+    assert "9 users gave up" in answers_in(output)["test"]
