@@ -561,7 +561,7 @@ RULES: Final[dict[str, Rule]] = {
     ),
     FEWER_USERS: Rule(
         TEST,
-        "Fewer users than that were missing, or the load ended before all had started",
+        "Fewer users than that were missing, users stopped without any work, or a ramp fell short by over a tenth",
         NOTED,
         tolerances=("early-end",),
     ),

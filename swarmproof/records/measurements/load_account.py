@@ -24,6 +24,8 @@ class EndCause(StrEnum):
     #: It sent requests, none of which failed, and stopped before its first task.
     NO_TASK = "no task"
     FAILED_REQUEST = "failed request"
+    #: A request of its last task failed, and a later one succeeded.
+    FAILED_TASK = "failed task"
     #: The script logged an error, or was handling an exception.
     ERROR = "error"
     #: An exception ended the user's greenlet.

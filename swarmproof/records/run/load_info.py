@@ -141,8 +141,9 @@ class LoadInfo(JsonRecord):
     #: The missed threshold that ended the load early.
     aborted: str = ""
     ended_by_script: bool = False
-    #: Whether Locust was still starting users when the load ended.
-    was_spawning: bool = False
+    #: The most users that -u, a load shape or the web UI asked for; and the same while Locust was still starting them.
+    target_users: int = 0
+    ramp_target_users: int = 0
     #: Why a worker could not reach the targets.
     unreachable: str = ""
     #: The exit code that the locustfile set; Locust passes any value on to `sys.exit`.

@@ -32,11 +32,14 @@ class UserLife:
     has_start_request: bool = False
     #: Its last failure. After the first task has begun, a successful request clears it.
     failure: Failure | None = None
+    #: The name of its last failed request, and the value of `tasks` then.
+    failed_request: tuple[str, int] = ("", -1)
     #: Set when the user begins to stop, because the requests of `on_stop` do not show why it stopped.
     end: UserEnd | None = None
 
     def note_failed_request(self, operation: str) -> None:
         self.failure = Failure(EndCause.FAILED_REQUEST, operation, monotonic_ns())
+        self.failed_request = operation, self.tasks
 
 
 def life_of(greenlet: Any) -> UserLife | None:

@@ -74,7 +74,9 @@ def _response_times(contents: Contents) -> str:
     # The seconds in which a fault begins and ends also have successes that never met it.
     filled = filled_seconds(periods, first, stop)
     has_failures = _count(store, touched, FAILED, UNKNOWN) or store.without_response.total()
-    may_flatter = has_failures and p99_us < max(_WAIT_US, _SLOWER * p99_before_us)
+    may_flatter = (has_failures or store.evidence.blocked or contents.raised_calls) and p99_us < max(
+        _WAIT_US, _SLOWER * p99_before_us
+    )
     successes = min(_count(store, filled, OK), during.certain.total)
     if not during.total or (may_flatter and filled and not successes):
         return f"{start}no success during {them}"

@@ -33,7 +33,7 @@ def load_summary(contents: Contents) -> str:
     """Sum up the account. Releases up to 0.3.0 recorded only how many users died."""
     if died := contents.latency.evidence.activity[USERS_DIED].total():
         return f"{some(died, 'user')} died of an exception"
-    return describe_load(*_account(contents))
+    return describe_load(*_account(contents), contents.info.load)
 
 
 def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:

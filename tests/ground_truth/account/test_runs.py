@@ -22,7 +22,15 @@ from tests.support.verdicts import code_without_lag
 SCRIPT = str(Path(__file__).with_name("users.py"))
 CLIENTS = [("locust", "HttpUser"), ("swarmproof", "FastHttpUser"), ("locust", "FastHttpUser")]
 WAYS = ["run", "locust", "workers"]
-GIVING_UP = ["RefusedLogin", "RefusedInBody", "LogsAnError", "StopsInNextTask", "StopsItself", "DiesAtLogin"]
+GIVING_UP = [
+    "RefusedLogin",
+    "RefusedInBody",
+    "LogsAnError",
+    "StopsInNextTask",
+    "StopsItself",
+    "DiesAtLogin",
+    "LogsOutAndStops",
+]
 FINISHING = ["Finishes", "FinishesAfterRetry", "WorksInOnStart", "RareTask"]
 #: By class, the kind and the subject of its observation.
 REMOVALS = {
@@ -59,7 +67,7 @@ class Run:
                 worker = ["-m", "locust", "-f", SCRIPT, "--worker", f"--master-port={port}", *classes]
                 unrecorded = {"ACCOUNT_UNRECORDED": "1" * (number < plain_workers)}
                 workers.enter_context(closing(Process([sys.executable, *worker], env=env | unrecorded)))
-            load = ["--headless", "-u", str(total), "-r", str(total), "-t", "3s", "--stop-timeout", "20"]
+            load = ["--headless", "-u", str(total), "-r", str(total), "-t", "4s", "--stop-timeout", "20"]
             load += ["-H", f"http://127.0.0.1:{server.server_port}", "--threshold", "max < 60s"]
             load += ["--tolerate", "exceptions"]
             command = [sys.executable, "-m", *program, "-f", SCRIPT, *classes, *load, *options]

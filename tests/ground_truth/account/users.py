@@ -128,6 +128,16 @@ class StopsInNextTask(Base):
     tasks = (Journey,)
 
 
+class LogsOutAndStops(Base):
+    @task
+    def browse(self):
+        self.rounds += 1
+        if self.rounds == 1 and self.get("admit", ADMITTED).status_code != 200:
+            self.get("logout")
+            raise StopUser
+        browse(self)
+
+
 class StopsItself(Steady):
     def on_start(self):
         if self.get("admit", ADMITTED).status_code != 200:

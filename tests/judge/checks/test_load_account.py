@@ -81,3 +81,15 @@ def test_the_records_must_hold_what_locust_counted(held, expected):
     case.facts["load"]["worker_counts"] = {"w": {"process": "worker-w", "requests": 250}}
     case.latency.by_process["worker-w"] = held
     assert kinds(case) == expected
+
+
+def test_users_that_stop_without_any_work_are_noted():
+    buyers = {"started": 4, "tasks": {"buy": 9}, "ends": [[1000, "finished", "", "shop.py:7", 0, 3]]}
+    assert kinds(with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)) == [rules.FEWER_USERS]
+
+
+@pytest.mark.parametrize(("successes", "lines"), [(4, 1), (13, 0)])
+def test_tasks_without_requests_are_listed(successes, lines):
+    buyers = {"started": 4, "tasks": {"buy": 9}, "requests": {CALL: [successes, 0, 0, 0]}, "start_requests": [CALL]}
+    case = with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)
+    assert len(load_check.check(case).not_checked) == lines

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
@@ -33,6 +34,20 @@ class ClassLoad:
         return {name: 0 if name in recorded.unrunnable else count for name, count in sorted(recorded.tasks.items())}
 
     @property
+    def has_run_tasks(self) -> bool:
+        return any(self.recorded.tasks.values())
+
+    @property
+    def task_requests(self) -> dict[str, list[int]]:
+        """The counts by request name, without those that only `on_start` accounts for."""
+        recorded = self.recorded
+        return {
+            name: counts
+            for name, counts in recorded.requests.items()
+            if name not in recorded.start_requests or not 0 < counts[OK] <= recorded.started
+        }
+
+    @property
     def finished(self) -> int:
         """The users that ended by themselves after their work."""
         return self.recorded.ends.total() - self.gave_up.total()
@@ -44,16 +59,20 @@ class ClassLoad:
         A user whose last request happened to fail is not among them if it got as far as one that finished: to the
         same line, after as many tasks. A class that runs no task at all does its work in `on_start`.
         """
-        ends, has_tasks = self.recorded.ends, any(self.recorded.tasks.values())
+        ends, has_tasks = self.recorded.ends, self.has_run_tasks
         finished = {end for end in ends if end.cause is EndCause.FINISHED}
         finished |= {end for end in ends if end.cause is EndCause.NO_TASK and not has_tasks}
         fewest_tasks = {end.line: end.tasks for end in sorted(finished, key=lambda end: -end.tasks) if end.line}
         finished |= {
             end
             for end in ends
-            if end.cause is EndCause.FAILED_REQUEST and (end.tasks or not has_tasks)
+            if end.cause in (EndCause.FAILED_REQUEST, EndCause.FAILED_TASK) and (end.tasks or not has_tasks)
             if end.tasks >= fewest_tasks.get(end.line, end.tasks + 1)
         }
+        # A user that went on after the failure may have logged out, which shows only if the others got further.
+        others = self.recorded.started - ends.total()
+        their_tasks = self.recorded.tasks.total() - sum(end.tasks * count for end, count in ends.items())
+        finished |= {end for end in ends if end.cause is EndCause.FAILED_TASK and their_tasks <= others * end.tasks}
         return Counter({end: count for end, count in ends.items() if end not in finished})
 
     @cached_property
@@ -112,11 +131,12 @@ def peak_users(classes: Iterable[ClassLoad]) -> int:
     return max(sum((user_class.recorded.asked for user_class in classes), Counter[int]()).values(), default=0)
 
 
-def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad]) -> str:
+def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], load: LoadInfo) -> str:
     """Sum up the account, as in `20 users in 2 classes ran 412 tasks on 2 workers, 15 users gave up`."""
     if not (active := [user_class for user_class in classes if user_class.recorded.started]):
         return ""
-    text = plural(peak_users(classes), "user")
+    users = peak_users(classes)  # while users move between workers, some are counted twice
+    text = plural(min(users, load.target_users or users), "user")
     if classes[1:]:
         text += f" in {'' if len(active) == len(classes) else f'{len(active)} of '}{len(classes)} classes"
     tasks = sum(sum(user_class.tasks_run.values()) for user_class in active)
@@ -128,4 +148,7 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad]) -
         "finished": sum(user_class.finished for user_class in active),
         "gave up": sum(user_class.gave_up.total() for user_class in active),
     }
-    return ", ".join([text, *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number)])
+    parts = [text, *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number)]
+    if silent := [row.name for row in active if row.has_run_tasks and not (row.task_requests or row.failed)]:
+        parts.append(f"the tasks of {name_some(silent)} reported no request")
+    return ", ".join(parts)

@@ -32,6 +32,7 @@ _TASKS_NAMED: Final = 10
 _WHY_ENDED: Final = {
     EndCause.NO_TASK: "stopped before their first task",
     EndCause.FAILED_REQUEST: "stopped after {detail} failed",
+    EndCause.FAILED_TASK: "stopped in a task in which {detail} failed",
     EndCause.ERROR: 'stopped after the error "{detail}"',
     EndCause.EXCEPTION: "died of {detail}",
 }
@@ -48,6 +49,7 @@ def check(case: Case) -> Check | None:
         *_of_tasks(classes),
         *FailedLoad(case, latency).observations(),
         *_of_users(classes),
+        *(() if case.info.load.used_up_feeds else _of_unused_users(classes)),
         *observations_of_load(case),
         *_of_ramp(case, classes, workers),
     )
@@ -57,7 +59,7 @@ def check(case: Case) -> Check | None:
     return Check(
         NAME,
         VALID,
-        describe_load(classes, workers) or "the run has no account of its users",
+        describe_load(classes, workers, case.info.load) or "the run has no account of its users",
         evidence,
         examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
         not_checked=tuple(_never_ran(classes)),
@@ -95,11 +97,21 @@ def _of_users(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
         yield Observation(kind, user_class.name, text)
 
 
+def _of_unused_users(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
+    for user_class in (user_class for user_class in classes if user_class.has_run_tasks):
+        recorded = user_class.recorded
+        if count := sum(
+            count for end, count in recorded.ends.items() if not end.tasks and end.cause is EndCause.FINISHED
+        ):
+            text = f"{grouped(count)} of {grouped(recorded.started)} {user_class.name} users stopped without a task"
+            yield Observation(FEWER_USERS, user_class.name, text)
+
+
 def _of_ramp(case: Case, classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad]) -> Iterator[Observation]:
     load, users = case.info.load, peak_users(classes)
     is_known = classes and all(worker.is_complete for worker in workers) and not load.lost_workers
-    if is_known and load.was_spawning and not load.has_shape and users < (load.users or 0):
-        text = f"the load ended when only {grouped(users)} of {plural(int(load.users or 0), 'user')} had started"
+    if is_known and users < (1 - MAX_MISSING_SHARE) * load.ramp_target_users:
+        text = f"the ramp reached only {grouped(users)} of {plural(load.ramp_target_users, 'user')}"
         yield Observation(FEWER_USERS, "", text, next_step="raise the spawn rate (-r) or the run time")
 
 
@@ -110,7 +122,9 @@ def _never_ran(classes: Sequence[ClassLoad]) -> Iterator[str]:
             yield f"the user class {user_class.name}: it got no user"
         elif not recorded.tasks and not user_class.succeeded:
             yield f"the user class {user_class.name}: it ran no task"
-        elif names := [name for name, count in user_class.tasks_run.items() if not count]:
+        elif user_class.has_run_tasks and not user_class.task_requests:
+            yield f"the tasks of {user_class.name}: they reported no request"
+        if names := [name for name, count in user_class.tasks_run.items() if not count]:
             yield f"the tasks of {user_class.name} that never ran: {name_some(names, _TASKS_NAMED)}"
 
 

@@ -118,10 +118,8 @@ class FailedLoad:
         """Only a tolerance or limit that names its requests can excuse a class without any success."""
         recorded = user_class.recorded
         names = self._failures_without_success(recorded.requests)
-        if not names and None not in expected and any(recorded.tasks.values()):
-            # One login for each user is no success of the tasks.
-            logins = {name for name in recorded.start_requests if 0 < recorded.requests[name][OK] <= recorded.started}
-            of_tasks = {name: counts for name, counts in recorded.requests.items() if name not in logins}
+        if not names and None not in expected and user_class.has_run_tasks:
+            of_tasks = user_class.task_requests
             names = self._failures_without_success(of_tasks)
             if sum(self._attempts(name, of_tasks[name]) for name in names) < REPEATED:
                 return []
@@ -130,11 +128,11 @@ class FailedLoad:
     def _of_names(self, skipped: Collection[str | None]) -> Iterator[Observation]:
         evidence = self._latency.evidence
         parts: dict[str, _Requests] = {user_class.name: user_class.recorded.requests for user_class in self._classes}
-        # By the form of a name, such as "GET /items/#": the counts of those that have worked.
+        # By the form of a name, such as "GET /items/#": the counts of each such name in each class.
         similar: dict[str, list[Sequence[int]]] = defaultdict(list)
         for name, counts in self._all.items():
-            for part in [requests[name] for requests in parts.values() if name in requests] or [counts]:
-                similar[VARIABLE.sub("#", name)] += [part] if part[OK] else []
+            of_classes = [requests[name] for requests in parts.values() if name in requests]
+            similar[VARIABLE.sub("#", name)] += of_classes or [counts]
         for name, total in self._all.items():
             is_request = evidence.role_of(name) is not Role.PUSH and not is_folded(name)
             if not is_request or name in skipped or name in self._answered_wrongly:
@@ -180,9 +178,10 @@ def _only_raised(user_class: ClassLoad) -> bool:
 
 
 def _is_systematic(failures: int, similar: Sequence[Sequence[int]]) -> bool:
-    """Whether so many failures without a success are too many for chance, given the counts of similar requests."""
-    failed = sum(counts[FAILED] + counts[UNKNOWN] for counts in similar)
-    share = failed / (failed + sum(counts[OK] for counts in similar)) if similar else 0.0
+    """Whether so many failures without a success are too many for chance. `similar` includes them."""
+    failed = max(0, sum(counts[FAILED] + counts[UNKNOWN] for counts in similar) - failures)
+    succeeded = sum(counts[OK] for counts in similar)
+    share = failed / (failed + succeeded) if succeeded else 0.0
     return failures >= REPEATED and share**failures * len(similar) < _CHANCE
 
 

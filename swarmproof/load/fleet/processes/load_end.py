@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 import gevent
+from locust.runners import STATE_SPAWNING
 
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.records.run.load_kinds import EARLY_END, SLOW_STOP
@@ -37,12 +38,22 @@ class LoadEnd:
     is_by_script: bool = False
     #: After the last stage of the rate, or by the supervisor.
     is_planned: bool = False
-    #: Whether Locust has started all users.
-    has_spawned: bool = False
+    #: As in `LoadInfo`.
+    target_users: int = 0
+    ramp_target_users: int = 0
+
+    def note_target(self) -> None:
+        """Note how many users are asked for. Call it once a second."""
+        runner = self.environment.runner
+        if not self.stopping_ns:
+            self.target_users = max(self.target_users, runner.target_user_count)
+            if runner.state == STATE_SPAWNING:
+                self.ramp_target_users = max(self.ramp_target_users, runner.target_user_count)
 
     def note_stopping(self, run: RunDirectory | None, start_ns: int, *, is_quitting: bool) -> None:
         """Call it in the greenlet that stops the test. After a signal, Locust announces `is_quitting` before that."""
         options = self.environment.parsed_options
+        self.note_target()
         self.stopping_ns = time.monotonic_ns()
         if run and is_planned(options):
             with contextlib.suppress(OSError):  # the supervisor then heals the faults when the users have stopped

@@ -253,6 +253,7 @@ class Commander(RunExtension):
 
     def _tick(self) -> Iterator[None]:
         self._workers.look()
+        self._ending.note_target()
         if self.loading:
             yield from self.loading.tick()
             yield
@@ -323,7 +324,6 @@ class Commander(RunExtension):
     def _on_spawned(self, **_: Any) -> None:
         if self.run and self.environment.reset_stats and not (self._is_warming_up or self._ending.stopping_ns):
             self._on_reset_stats()  # Locust resets after every change of the users
-        self._ending.has_spawned |= not self._ending.stopping_ns
         super()._on_spawned()
 
     def end_warm_up(self) -> None:
@@ -522,7 +522,8 @@ class Commander(RunExtension):
             load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(environment.open_load_due()))
         load |= LoadInfo(
             ended_by_script=self._ending.is_by_script and not lost,
-            was_spawning=not self._ending.has_spawned,
+            target_users=int(self._ending.target_users),
+            ramp_target_users=int(self._ending.ramp_target_users),
             unreachable=self._ending.unreachable,
             chosen_exit_code=self.chosen_exit_code if is_last else None,
         ).without_empty()

@@ -130,6 +130,9 @@ def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
         return end(failure.cause, redact(failure.detail).strip().partition("\n")[0][:TEXT_KEPT])
     if is_error(handled):
         return end(EndCause.ERROR, type(handled).__name__)
+    operation, in_task = life.failed_request
+    if in_task == life.tasks:
+        return end(EndCause.FAILED_TASK, operation)
     return end(EndCause.NO_TASK if not life.tasks and (life.has_start_request or returned_ns) else EndCause.FINISHED)
 
 
