@@ -93,3 +93,7 @@ def test_tasks_without_requests_are_listed(successes, lines):
     buyers = {"started": 4, "tasks": {"buy": 9}, "requests": {CALL: [successes, 0, 0, 0]}, "start_requests": [CALL]}
     case = with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)
     assert len(load_check.check(case).not_checked) == lines
+
+
+def test_a_client_may_record_only_its_failed_connection_attempts():
+    assert kinds(Session(faults=()).at(CALL, range(25)).at(DIAL, range(25), FAILED).case()) == []

@@ -261,6 +261,9 @@ def test_a_top_level_key_matters(key):
 @pytest.mark.sample(4)
 @pytest.mark.parametrize("key", keys_of(LoadTable))
 def test_a_key_of_the_load_matters(key):
+    if key == "login_wait":  # read during the load
+        assert key in attributes_read_in(PACKAGE / "running/phases/watch.py")
+        return
     without_rate = {name: value for name, value in LOAD.items() if name != "rate"}
     assert_matters({}, {"load": without_rate | {key: STAGES} if key == "stage" else LOAD | {key: OF_LOAD[key]}})
 

@@ -134,7 +134,7 @@ class FailedLoad:
             of_classes = [requests[name] for requests in parts.values() if name in requests]
             similar[VARIABLE.sub("#", name)] += of_classes or [counts]
         for name, total in self._all.items():
-            is_request = evidence.role_of(name) is not Role.PUSH and not is_folded(name)
+            is_request = evidence.role_of(name) in (Role.REQUEST, Role.SETUP) and not is_folded(name)
             if not is_request or name in skipped or name in self._answered_wrongly:
                 continue
             senders = {class_name: requests for class_name, requests in parts.items() if name in requests}
