@@ -37,7 +37,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if not life.tasks:
                 on_first_task(self.user)
             life.tasks += 1
-            life.task_runs[task if is_function else task_name(task)] += 1
+            life.task_runs[task.__qualname__ if is_function else task_name(task)].count += 1
             try:
                 if not (is_function and is_plain):
                     original(self, task)

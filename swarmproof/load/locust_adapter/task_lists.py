@@ -8,9 +8,10 @@ from locust import TaskSet
 
 
 def task_name(task: Any) -> str:
-    """Return a name such as "Customer.buy"."""
+    """Return a name such as "Customer.buy", for a task or its qualified name."""
     task = getattr(task, "func", task)  # functools.partial
-    return str(getattr(task, "__qualname__", type(task).__qualname__)).rpartition("<locals>.")[2]
+    name = task if isinstance(task, str) else str(getattr(task, "__qualname__", type(task).__qualname__))
+    return name.rpartition("<locals>.")[2]
 
 
 def is_task_set(task: Any) -> bool:

@@ -8,6 +8,7 @@ skipped, as locust-plugins does for `--iterations`, nothing is skipped.
 """
 
 import random
+from collections import defaultdict
 from types import FunctionType
 from typing import Any, ClassVar, Final
 
@@ -17,9 +18,11 @@ from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.task_counts import is_locusts_method, note_result
-from swarmproof.records.tracking.user_life import life_of
+from swarmproof.records.tracking.user_life import TaskRuns, UserLife, life_of
 
 _random_bits: Final = random.getrandbits
+#: Stands in for the users of a test without records, so that the loop needs no second path.
+_UNRECORDED: Final = UserLife("", defaultdict(TaskRuns), tasks=1)
 _SKIPPED: Final = ("execute_next_task", "get_next_task", "schedule_task", "wait", "wait_time")
 
 
@@ -50,17 +53,18 @@ class TaskLoop(DefaultTaskSet):
         # Whether there is a `wait_time` is asked once: finding it costs as much as calling it.
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
-        task, life = queue.popleft(), life_of(getcurrent())
+        task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
+        function, runs = None, _UNRECORDED.task_runs[""]  # the last plain task, and its count
         while True:
-            if type(task) is not FunctionType or (life is not None and not life.tasks):
-                self.execute_task(task)  # type: ignore[no-untyped-call]
-            elif life is None:
-                task(user)
-            else:  # as in `count_tasks`, without its call
+            if task is not function and type(task) is FunctionType and life.tasks:
+                function, runs = task, life.task_runs[task.__qualname__]
+            if task is function:  # as in `count_tasks`, without its call
                 life.tasks += 1
-                life.task_runs[task] += 1
+                runs.count += 1
                 if (result := task(user)) is not None:
                     note_result(life, result)
+            else:
+                self.execute_task(task)  # type: ignore[no-untyped-call]
             if not goes_on or not pace.has_yielded or queue or user._state == LOCUST_STATE_STOPPING:
                 return
             seconds = user.wait_time()
@@ -76,11 +80,12 @@ class TaskLoop(DefaultTaskSet):
             else:
                 pace.has_yielded = False  # waiting for the reply has given the others their turn
             tasks = user.tasks
-            if not tasks:
-                return
-            count, index = len(tasks), 0
-            if count > 1:  # the draws of `random.choice`, without its two Python frames
+            if (count := len(tasks or ())) == 1:
+                task = tasks[0]
+            elif count:  # the draws of `random.choice`, without its two Python frames
                 bits = count.bit_length()
                 while (index := _random_bits(bits)) >= count:
                     pass
-            task = tasks[index]
+                task = tasks[index]
+            else:
+                return

@@ -21,13 +21,20 @@ class Failure(NamedTuple):
     at_ns: int
 
 
+@dataclass(slots=True)
+class TaskRuns:
+    """How often a task was begun since the last flush. A task loop keeps this object, which saves a look-up."""
+
+    count: int = 0
+
+
 @dataclass(slots=True, eq=False)
 class UserLife:
     """What is known of one running user."""
 
     class_name: str
-    #: How often each task was begun since the last flush. The users of a class share it.
-    task_runs: defaultdict[Any, int]
+    #: By the task's qualified name. The users of a class share it.
+    task_runs: defaultdict[str, TaskRuns]
     tasks: int = 0
     has_start_request: bool = False
     #: Its last failure. After the first task has begun, a successful request clears it.

@@ -22,7 +22,7 @@ from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name,
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.load_account import EndCause, UserEnd
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.user_life import USER_LIFE, UserLife, life_of
+from swarmproof.records.tracking.user_life import USER_LIFE, TaskRuns, UserLife, life_of
 
 
 class UserCensus:
@@ -33,7 +33,7 @@ class UserCensus:
         self._is_installed = self._is_loading = False
         self._asked: dict[str, int] = {}
         self._running: Counter[str] = Counter()
-        self._task_runs: dict[str, defaultdict[Any, int]] = {}
+        self._task_runs: dict[str, defaultdict[str, TaskRuns]] = {}
         self._listed_classes: set[str] = set()
         self._next_second = 0
 
@@ -50,11 +50,11 @@ class UserCensus:
     def report(self) -> None:
         """Pass the counts since the last call to the recorder."""
         self._count_users(_this_second())
-        for class_name, runs in self._task_runs.items():
-            for task, count in runs.items():
-                name = task if isinstance(task, str) else task_name(task)
-                recorder.evidence.load.classes[class_name].count_task(name, count)
-            runs.clear()
+        for class_name, tasks in self._task_runs.items():
+            for name, runs in tasks.items():
+                if runs.count:
+                    recorder.evidence.load.classes[class_name].count_task(task_name(name), runs.count)
+                    runs.count = 0
 
     def stopping(self) -> None:
         self._count_users(_this_second() + 1)
@@ -76,7 +76,7 @@ class UserCensus:
         if not self._is_loading:
             return
         class_name = type(user).__name__
-        life = UserLife(class_name, self._task_runs.setdefault(class_name, defaultdict(int)))
+        life = UserLife(class_name, self._task_runs.setdefault(class_name, defaultdict(TaskRuns)))
         setattr(user.greenlet, USER_LIFE, life)
         user.greenlet.rawlink(partial(self._on_user_end, user, life))
         user.on_stop = partial(_note_end_and_stop, user, user.on_stop)
