@@ -22,6 +22,7 @@ import gevent
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.client import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, BaseClient
+from swarmproof.load.connections.node_choice import NodeChoice
 from swarmproof.load.connections.request_ids import request_ids
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import (
@@ -64,7 +65,7 @@ from swarmproof.users.kv.reading import Reading
 # One node gets this long for one attempt, then another is asked: a paused leader never answers, and the rest of
 # the cluster elects a new one in less.
 ATTEMPT_TIMEOUT_S: Final = 1.0
-# Between attempts that found no leader: an election takes some hundred milliseconds.
+# Between rounds of attempts that found no leader: an election takes some hundred milliseconds.
 NO_LEADER_PAUSE_S: Final = 0.02
 NO_LEADER_PAUSE_MAX_S: Final = 0.2
 # Refusals that last less than this may be redirections to the leader, or an election.
@@ -181,10 +182,6 @@ class KvClient(BaseClient):
     def _attempt(self, request: KvRequest, node: Node, attempts: Attempts) -> KvReply | None:
         """Ask one node once. None when nothing came back; `attempts` then knows why, and whether it may count."""
         raise NotImplementedError
-
-    def _asks_the_next_at_once(self, attempts: Attempts) -> bool:
-        """Where nobody is told who leads, all nodes are asked before there is a pause."""
-        return False
 
     def _why_not_here(self, reply: KvReply) -> str:
         """What the failure table says of a node that refused, if no other took the request in time."""
@@ -352,23 +349,23 @@ class KvClient(BaseClient):
         """Attempt after attempt until one is answered, one is surely wrong, or the time is over."""
         deadline_ns = monotonic_ns() + int(self.deadline_s * NS_PER_S)
         cluster = self.cluster
-        pause_s, busy, follow_at_once = NO_LEADER_PAUSE_S, 0, False
+        pause_s, busy = NO_LEADER_PAUSE_S, 0
+        # A read may begin at a node that failed earlier, because a node that was cut off is the likeliest to be stale.
+        node = cluster.any_node() if attempts.anywhere else cluster.node_to_try()
+        choice: NodeChoice[Node] | None = None
         while True:
-            node = cluster.any_node() if attempts.anywhere else cluster.node_to_try()
             if _is_unanswered(attempts.failure):
                 recording, name = attempts.read_as or (self.recording, op)
                 recording.resends(name, attempts.failure)
             attempts.number += 1
             attempts._previous, attempts.failure = attempts.failure, None
-            followed, follow_at_once = follow_at_once, False
             reply = attempt(node, attempts)
             if reply is not None:
                 result = reply.result
                 if result == NOT_LEADER:
                     attempts.refusals = 0
                     attempts.failure = ServerRefused(self._why_not_here(reply))
-                    # A second hint in a row is from a cluster that is electing: no race between its nodes.
-                    follow_at_once = cluster.follow(reply.leader, node) and not followed
+                    cluster.follow(reply.leader, node)
                 elif result == UNKNOWN:
                     attempts.doubtful = True
                     attempts.failure = ServerRefused(servers_words(reply.error, "the leader lost its leadership"))
@@ -399,9 +396,12 @@ class KvClient(BaseClient):
                 return None
             if monotonic_ns() >= deadline_ns:
                 return None
-            if not (follow_at_once or self._asks_the_next_at_once(attempts)):
+            choice = choice or NodeChoice(cluster.nodes)
+            is_busy = reply is not None and reply.result == BUSY
+            if is_busy or not choice.note_failure(node):
                 gevent.sleep(pause_s)
                 pause_s = min(pause_s * 2, NO_LEADER_PAUSE_MAX_S)
+            node = choice.choose() if attempts.anywhere else cluster.leader_to_retry(choice)
 
     def _tell_if_none_is_reachable(self, attempts: Attempts, intended_ns: int) -> None:
         """One node that refuses is the weather; all of them in a row is a cluster that is not there: a failure."""

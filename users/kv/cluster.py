@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.connection import Connection
+from swarmproof.load.connections.node_choice import NodeChoice
 from swarmproof.load.connections.opening import OnAttempt
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
@@ -73,7 +74,7 @@ class Cluster:
         self.nodes = [Node(endpoint.address, connect(endpoint)) for endpoint in endpoints]
         # Users start at different nodes, so that a cluster without a known leader is asked evenly.
         self.leader: Node | None = None
-        self._next = random.randrange(len(self.nodes))
+        self._rotation = NodeChoice(self.nodes)
 
     def any_node(self) -> Node:
         """A node at random: reads are answered everywhere."""
@@ -81,10 +82,16 @@ class Cluster:
 
     def node_to_try(self) -> Node:
         """The believed leader, or the next node in turn."""
+        return self.leader or self._rotation.choose()
+
+    def leader_to_retry(self, choice: NodeChoice[Node]) -> Node:
+        """The believed leader, unless it has failed in this round: followers name a dead one until the election."""
         if self.leader is not None:
-            return self.leader
-        self._next = (self._next + 1) % len(self.nodes)
-        return self.nodes[self._next]
+            choice.prefer(self.leader)
+        node = choice.choose()
+        if node is not self.leader:
+            self.leader = None
+        return node
 
     def doubt(self, node: Node) -> None:
         """This node did not do what a leader does."""

@@ -94,9 +94,6 @@ class StoreClient(FurtherClient):
     def _cluster_at(self, target: Host) -> Cluster:
         return StoreCluster(target.addresses)
 
-    def _asks_the_next_at_once(self, attempts: Attempts) -> bool:
-        return attempts.number % len(self.cluster.nodes) != 0
-
     def _why_not_here(self, reply: KvReply) -> str:
         return servers_words(reply.error, NO_LEADER)
 
