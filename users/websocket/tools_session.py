@@ -103,7 +103,7 @@ class ToolSession(WebSocketSession):
                 fault = RemoteProtocolError("binary message in a text dialect")
                 replies.append(ToolAnswer(None, None, fault, None, event.data))
             elif isinstance(event, Closed) and not self.finished:
-                self.finished = f"websocket closed by server with code {event.code}"
+                self.note_close(event)
         return replies
 
     def _hear(self, text: str) -> ToolAnswer | ErrorReply | Push | None:

@@ -114,8 +114,12 @@ class WebSocketSession(Session):
                 elif isinstance(event, Pong):
                     self._take_pong(event)
                 elif isinstance(event, Closed) and not self.finished:
-                    self.finished = self.describe_close(event)
+                    self.note_close(event)
         return replies
+
+    def note_close(self, closed: Closed) -> None:
+        """End the session with the server's close code and reason."""
+        self.finished, self.close_code, self.close_reason = self.describe_close(closed), closed.code, closed.reason
 
     def describe_close(self, closed: Closed) -> str:
         """Return the failure text for the requests that a close interrupts."""
@@ -144,7 +148,7 @@ class WebSocketSession(Session):
     def receive_eof(self) -> None:
         for event in self._ws.receive_eof() or ():
             if isinstance(event, Closed) and not self.finished:
-                self.finished = self.describe_close(event)
+                self.note_close(event)
 
     def frame(self, payload: str | bytes) -> bytes:
         """The bytes of one message: text for str, binary for bytes.

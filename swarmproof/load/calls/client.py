@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from gevent.event import Event
 
+from swarmproof.load.calls.connection_counts import note_expected_pushes
 from swarmproof.load.calls.pushes import Inbox, Pushes
 from swarmproof.load.client import Client
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER
@@ -65,6 +66,7 @@ class CallClient(Client):
         return self._iterate(Pushes(self, name, timeout), is_open=is_open)
 
     def _iterate(self, pushes: Pushes, *, is_open: bool) -> Pushes:
+        note_expected_pushes(self.user)
         if is_open:
             self.inbox.attach(pushes)
         else:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from gevent import getcurrent
 
+from swarmproof.load.calls.connection_counts import count_connection
 from swarmproof.load.calls.hooks import ConnectionHooks, defines
 from swarmproof.load.calls.start_requests import StartRequests
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, CONNECT_BACKOFF_MAX_S, CONNECT_BACKOFF_S, Opener
@@ -130,6 +131,7 @@ class Connector:
             client.recording.connection_attempt(began_ns, monotonic_ns(), recorded)
             raise failure from None
         self._prepared, self._prepared_ns = client.connection.session, monotonic_ns()
+        count_connection(client.user, self._prepared)
         self.update_readiness()
         if began_ns:
             client.recording.connection_attempt(began_ns, self._prepared_ns)

@@ -425,6 +425,8 @@ class BaseConnection:
         pending, self._pending = self._pending, {}
         self.is_ready, self.session.ended_by = False, oldest or failure
         self._dispose()
+        if self.session.on_end is not None:
+            self.session.on_end(self.session)
         self._fail_all(pending, failure, oldest)
 
     def _refused(self, notice: str) -> RequestFailure:
@@ -439,6 +441,8 @@ class BaseConnection:
 
     def drop(self) -> None:
         """Close now, without listening on: for a connection whose state is unknown."""
+        if self.is_open:
+            self.session.is_abandoned = True
         self._break(ConnectionLost("connection dropped"))
 
     def close(self, drain_s: float = DRAIN_S) -> None:

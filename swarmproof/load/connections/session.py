@@ -7,7 +7,7 @@ A reply whose `request_id` is None belongs to the oldest request under way: for 
 and name nothing (a raw `ACK`).
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from swarmproof.core.redaction import redact
@@ -67,6 +67,13 @@ class Session:
     #: Set by the connection: the client has said goodbye, and the failure with which the connection ended.
     is_leaving: bool = False
     ended_by: RequestFailure | None = None
+    #: Set by the connection: the client has ended it without a goodbye.
+    is_abandoned: bool = False
+    #: From the server's close frame, if the protocol has one.
+    close_code: int | None = None
+    close_reason: str = ""
+    #: Called once, when the connection has ended.
+    on_end: "Callable[[Session], None] | None" = None
 
     @property
     def error_source(self) -> Any:

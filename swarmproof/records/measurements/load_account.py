@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records.measurements.connection_account import ConnectionAccount
 from swarmproof.records.measurements.latency_recorder import NO_RESPONSE, OK, OUTCOMES
 
 #: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
@@ -65,6 +66,7 @@ class ClassAccount:
     raised_calls: int = 0
     #: The request names that users sent before their first task.
     start_requests: set[str] = field(default_factory=set)
+    connections: ConnectionAccount = field(default_factory=ConnectionAccount)
 
     def count_request(self, operation: str, outcome: int, count: int = 1) -> None:
         self.requests[operation][OK if outcome == NO_RESPONSE else outcome] += count
@@ -82,6 +84,7 @@ class ClassAccount:
             "requests": dict(self.requests),
             "raised_calls": self.raised_calls,
             "start_requests": sorted(self.start_requests),
+            "connections": self.connections.to_plain(),
         }
         return {name: value for name, value in entries.items() if value}
 
@@ -101,6 +104,7 @@ class ClassAccount:
                 totals[outcome] += int(counts[outcome])
         self.raised_calls += int(plain.get("raised_calls", 0))
         self.start_requests.update(map(str, plain.get("start_requests", ())))
+        self.connections.add(plain.get("connections", {}), shift_s)
 
 
 class LoadAccount:

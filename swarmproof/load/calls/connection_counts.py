@@ -1,0 +1,53 @@
+"""Counts the users' connections and their ends in the account of the load."""
+
+from functools import partial
+from time import monotonic_ns
+from typing import Any
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.load.calls.hooks import defines
+from swarmproof.load.connections.session import Session
+from swarmproof.load.recording.failures import ConnectionLost, ServerRefused
+from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.records.measurements.connection_account import OTHER_REASONS, ConnectionAccount, DropCause
+from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.user_life import life_of
+
+
+def count_connection(user: Any, session: Session) -> None:
+    """Count a connection that is ready for the user's tasks, and later its end."""
+    if class_name := _class_in_load(user):
+        account = _account(class_name)
+        account.opened[monotonic_ns() // NS_PER_S] += 1
+        account.expects_pushes |= defines(user.__class__, "on_push")
+        if session.ended_by is None:
+            session.on_end = partial(_count_end, class_name)
+        else:
+            _count_end(class_name, session)
+
+
+def note_expected_pushes(user: Any) -> None:
+    """Note that the script waits for pushes, or has subscribed to some."""
+    if class_name := _class_in_load(user):
+        _account(class_name).expects_pushes = True
+
+
+def _count_end(class_name: str, session: Session) -> None:
+    account, second, failure = _account(class_name), monotonic_ns() // NS_PER_S, session.ended_by
+    if session.is_leaving:
+        account.closed[second] += 1
+    elif session.is_abandoned or not isinstance(failure, ConnectionLost | ServerRefused):
+        account.abandoned[second] += 1
+    else:
+        reason = failure.text if session.close_code is None else session.close_reason
+        account.count_drop(DropCause(session.close_code, reason and servers_words(reason, OTHER_REASONS)), second)
+
+
+def _class_in_load(user: Any) -> str:
+    """Return "" for a user that Locust did not start, such as that of a ledger's reader."""
+    life = life_of(getattr(user, "greenlet", None))
+    return life.class_name if life else ""
+
+
+def _account(class_name: str) -> ConnectionAccount:
+    return recorder.evidence.load.classes[class_name].connections
