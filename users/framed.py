@@ -28,7 +28,7 @@ from swarmproof.load import options
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client, first_difference
-from swarmproof.load.connections.request_ids import json_request_ids
+from swarmproof.load.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
 from swarmproof.load.connections.session import CodecSession, Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.engine.connection import EngineConnection
@@ -57,7 +57,7 @@ class FrameCodec(Protocol):
     """The methods of a custom codec. It may also have `error`, `receive_eof()` and `matches_by_id`."""
 
     def encode(self, request_id: int, payload: Any) -> bytes:
-        """Return the bytes of one request. `request_id` is unique and below 2**53, so that it is exact in JSON."""
+        """Return the bytes of one request. `request_id` fits into the user's `id_bits`."""
         ...
 
     def receive_data(self, data: bytes) -> Sequence[Any]:
@@ -141,6 +141,8 @@ class FramedClient(CallClient):
 
     def __init__(self, user: "FramedUser", endpoint: Endpoint) -> None:
         self.request_type = user.protocol_name  # type: ignore[misc]
+        if needs_small_ids(user):
+            self.ids = SmallIds()  # type: ignore[misc]
         super().__init__(user, endpoint._replace(max_message_bytes=MAX_MESSAGE_BYTES))
         self._has_check = type(user).check is not FramedUser.check
 
@@ -219,6 +221,8 @@ class FramedUser(PushHooks, ProtocolUser):
 
     #: Class (or factory) of a FrameCodec; called for each connection.
     codec: ClassVar[Any]
+    #: How many bits of an id the server keeps. With fewer than 53, ids are unique only within their connection.
+    id_bits: ClassVar[int] = JSON_BITS
     #: The requests' name in the statistics with `--engine`.
     request_name: ClassVar[str] = "request"
     #: Locust's "type" column and the first word of the operations' names.

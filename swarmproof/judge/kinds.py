@@ -144,6 +144,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.UNRECORDED_WORKER: _UNANSWERED
     | {NOTHING_EXAMINED, "targets", "faults", "thresholds", rules.GENERATOR_TROUBLE},
     rules.UNRUNNABLE_TASK: frozenset({"protocol", NOTHING_EXAMINED, "targets", "faults"}),
+    load.CUT_IDS: _OF_FAILURES | _UNPROVEN | {"faults", "thresholds", RECOVERY_LIMIT},
     rules.LOST_WORKER: frozenset({rules.GENERATOR_TROUBLE}),
     services.FAILED_RELAY: _OF_OUTAGES | {load.FAILED_ASSERT, load.SCRIPT_EXCEPTION, "faults"},
     "targets": frozenset({"faults"}),

@@ -96,9 +96,10 @@ const libraries = {
     const http = require("http").createServer();
     const io = require("socket.io")(http, { pingInterval: 100 });
     const recovering = require("socket.io")(http, { path: "/recovering", connectionStateRecovery: {} });
+    const impatient = require("socket.io")(http, { path: "/impatient", pingInterval: 100, pingTimeout: 900 });
     io.engine.on("connection", (engine) => engine.on("heartbeat", () => log("pong ok")));
     io.of("/admin").use((socket, next) => next(socket.handshake.auth.token === TOKEN ? undefined : Error("no entry")));
-    for (const namespace of [io.of("/"), io.of("/admin"), recovering.of("/")]) {
+    for (const namespace of [io.of("/"), io.of("/admin"), recovering.of("/"), impatient.of("/")]) {
       namespace.on("connection", (socket) => {
         const session = { push: (ref) => socket.emit("booked", [ref]) };
         for (const method in methods) {
@@ -114,6 +115,12 @@ const libraries = {
         socket.on("echo", (...params) => params.pop()(...params));
         socket.on("where", (acknowledge) => acknowledge(namespace.name));
         socket.on("ask", (question) => socket.emit("question", question, (...answer) => socket.emit("heard", answer)));
+        socket.on("say", (...params) => socket.emit("said", ...params));
+        socket.on("whisper", (event, text) => socket.volatile.emit(event, text));
+        socket.on("stop pings", () => {
+          socket.conn.sendPacket = () => {};
+          socket.conn.resetPingTimeout = () => {};
+        });
         socket.on("kick", () => socket.disconnect());
         socket.on("cut", () => {
           socket.on("disconnect", () => namespace.emit("meanwhile", 1));

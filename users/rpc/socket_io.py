@@ -3,8 +3,10 @@
 import re
 from collections.abc import Collection, Sequence
 from functools import cached_property
+from time import monotonic_ns
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.expectations import ANY
@@ -21,12 +23,28 @@ _DEFAULT_PATH: Final = "/socket.io"
 _PARAMETERS: Final = {"EIO": "4", "transport": "websocket"}
 
 
-class _CustomPathSession(WebSocketRpcSession):
-    """JavaScript's client reads a URL's path as the namespace, so a failed upgrade may be that confusion."""
+class _SocketIOSession(WebSocketRpcSession):
+    """Renews the deadline of the next ping, and explains a failed upgrade."""
+
+    codec: SocketIOCodec
+
+    def __init__(self, endpoint: Endpoint, codec: SocketIOCodec) -> None:
+        super().__init__(endpoint, codec)
+        self._has_custom_path = _DEFAULT_PATH not in endpoint.path
+        self._pings = -1
+
+    def _take_outbox(self) -> bytes:
+        # The handshake and each ping are answered, so other messages need not pay for this test.
+        if self._pings != self.codec.pings and self.codec.ping_limit_s:
+            self._pings = self.codec.pings
+            self.ping_deadline_ns = monotonic_ns() + int(self.codec.ping_limit_s * NS_PER_S)
+        return super()._take_outbox()
 
     def _note_websocket_state(self) -> None:
         super()._note_websocket_state()
-        if (error := self._ws.error) and not self._is_upgraded and not isinstance(error, AccessDenied):
+        error = self._ws.error
+        if error and self._has_custom_path and not self._is_upgraded and not isinstance(error, AccessDenied):
+            # JavaScript's client reads a URL's path as the namespace.
             hint = "if the host's path is a namespace, set `namespace`"
             self.error = RemoteProtocolError(f"{error.reason} ({hint})", error.detail)
 
@@ -79,8 +97,10 @@ class SocketIOClient(RpcClient):
 
     def _session(self) -> WebSocketRpcSession:
         endpoint, auth = self._handshake(), read_credentials(self.user, "auth")
-        codec = SocketIOCodec(self._namespaces(), auth, self.user._recovery, endpoint.max_message_bytes)
-        return (WebSocketRpcSession if _DEFAULT_PATH in endpoint.path else _CustomPathSession)(endpoint, codec)
+        codec = SocketIOCodec(
+            self._namespaces(), auth, self.user._recovery, endpoint.max_message_bytes, self.user.volatile_events
+        )
+        return _SocketIOSession(endpoint, codec)
 
     def _check_result(self, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
         payload = reply.payload
@@ -121,6 +141,8 @@ class SocketIOUser(RpcUser):
     #: The protocol has no error replies. An acknowledgement is an error if it is an object with a true value under
     #: this key. Its code is the `code` in or beside that value, or else the value. None leaves errors to `check`.
     error_key: str | None = "error"
+    #: With connection state recovery: the events that the server sends as volatile, whose last argument is no offset.
+    volatile_events: Collection[str] = ()
 
     @cached_property
     def _recovery(self) -> dict[str, dict[str, str]]:

@@ -30,7 +30,7 @@ from swarmproof.load import options
 from swarmproof.load.calls.client import CallClient, age_by
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client
-from swarmproof.load.connections.request_ids import json_request_ids
+from swarmproof.load.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.expectations import ANY
@@ -46,7 +46,7 @@ from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
-#: The ids of subscriptions: 1, 2, 3. Those of requests are spread over 2**53 numbers.
+#: The ids of subscriptions: 1, 2, 3. Those of requests begin at a large random number.
 _FIRST_SUBSCRIPTION: Final = 1
 #: A subscription may be a login that the next message depends on, but need not have an answer with its id.
 _SUBSCRIPTION_S: Final = 0.25
@@ -127,6 +127,8 @@ class WebSocketMessagesClient(CallClient):
     ids = json_request_ids
 
     def __init__(self, user: "WebSocketMessagesUser", endpoint: Endpoint) -> None:
+        if needs_small_ids(user):
+            self.ids = SmallIds()  # type: ignore[misc]
         super().__init__(user, endpoint)
         self._has_check = type(user).check is not WebSocketMessagesUser.check
         self._with_results = _WITH_RESULTS.setdefault(user.environment, set())
@@ -217,13 +219,15 @@ class WebSocketMessagesUser(PushHooks, WebSocketUser):
 
     #: Whether replies carry their request's id. If not, each reply answers the oldest waiting request.
     has_ids: ClassVar[bool] = True
+    #: How many bits of an id the server keeps. With fewer than 53, ids are unique only within their connection.
+    id_bits: ClassVar[int] = JSON_BITS
     #: Messages that are sent whenever a connection opens, before `on_connect`.
     subscriptions: ClassVar[Sequence[Any]] = ()
 
     def encode(self, request_id: int, message: Any) -> str | bytes:
         """Return the message to send: a str for text, bytes for binary. By default it is `message` itself.
 
-        `request_id` is a unique number below 2**53, which `reply_to` must find in the reply.
+        `request_id` is a number that fits into `id_bits`, which `reply_to` must find in the reply.
         """
         payload: str | bytes = message
         return payload

@@ -119,8 +119,8 @@ class WebSocketRpcClient(CallClient):
         return self._request(name, (name, request) if self._is_customized else _Call(name, request), length)
 
     def handle_push(self, row: str, push: Push) -> RequestFailure | None:
-        """Answer the server's requests only if the script has an `on_push`."""
-        return super().handle_push(row, push) if self._has_on_push else None
+        """Without `on_push`, only the JSON-RPC dialect answers the server's requests."""
+        return super().handle_push(row, push) if self._has_on_push or push.reject else None
 
     def _session(self) -> Session:
         return RpcSession(self.connection.endpoint, self.dialect, self.dialects_seen)

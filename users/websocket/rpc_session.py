@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.calls.codec import parse_json
+from swarmproof.protocols.calls.json_rpc import NO_SUCH_METHOD
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, error_reply
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import TOO_MANY_DIGITS
@@ -79,8 +80,12 @@ class RpcSession(WebSocketSession):
         # rpc-websockets names its events in "notification".
         request_id, name = message.get("id"), message.get("method", message.get("notification"))
         if isinstance(name, str) and "result" not in message and "error" not in message:
-            respond = None if request_id is None else partial(self._respond, request_id)
-            return Push(name, message.get("params"), respond=respond)
+            push = Push(name, message.get("params"))
+            if request_id is not None:
+                push.respond = partial(self._respond, request_id)
+                if self._dialect == "jsonrpc":
+                    push.reject = partial(self._respond, request_id, None, NO_SUCH_METHOD)
+            return push
         # With its id, a malformed reply fails its request and no other.
         request_id = request_id if isinstance(request_id, str) else None
         return RpcAnswer(request_id, None, self._mismatch(payload) or fault, payload)
@@ -96,9 +101,9 @@ class RpcSession(WebSocketSession):
         self._seen.other = True
         return OtherDialect(f"the server answers in another dialect: set --dialect {other}")
 
-    def _respond(self, request_id: Any, result: Any) -> None:
+    def _respond(self, request_id: Any, result: Any, error: Any = None) -> None:
         if self._ws.open:
-            self._ws.send_text(encode_reply(RpcReply(request_id, result, None, self._dialect == "jsonrpc")))
+            self._ws.send_text(encode_reply(RpcReply(request_id, result, error, self._dialect == "jsonrpc")))
             self._has_chatter = True
 
     def notice(self, reply: Any) -> str | None:

@@ -13,12 +13,13 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.kinds import REJECTED_REPLIES
+from swarmproof.judge.observations.rules import NARROW_IDS
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL, MISSING, PAYLOAD, WITHOUT_SETUP, Violation
-from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY, UNRETURNED_IDS
 
 NAME = "protocol"
 
@@ -86,7 +87,9 @@ def check(case: Case) -> Check | None:
         crossed = f" (crossed: {how_many} of the sampled replies matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
         shown = _counterexample(case, examples, chosen, others) if examples else None
-        return answer(INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", evidence, shown)
+        result = answer(INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", evidence, shown)
+        has_no_id_matched = not checked and latency.evidence.seconds_observed(UNRETURNED_IDS)
+        return stating(result, next_step=NARROW_IDS) if has_no_id_matched else result
     if doubtful := told.get(WITHOUT_SETUP):
         details = (
             f" ({wrong.operation}: {wrong.detail})" for wrong in case.protocol.examples if wrong.kind == WITHOUT_SETUP

@@ -52,6 +52,7 @@ OVERLOAD: Final = "overload"
 RUN_LONGER: Final = "leave out the run time or raise it, so that the load outlasts the recovery deadline"
 FIND_OUTAGE: Final = "see in the server's log why it still fails, or raise recovery_within_s if it is only slow"
 READ_LOG: Final = "see in nodes/NAME/log why the service is down, or raise recovery_within_s if it is only slow"
+NARROW_IDS: Final = "if the server keeps ids in 32 bits, set id_bits = 31 in the user class; otherwise see its log"
 _FRESH_READS: Final = "read from the primary and past any cache, or add --tolerate stale"
 
 
@@ -324,6 +325,15 @@ RULES: Final[dict[str, Rule]] = {
     load.RESENT_REQUEST: Rule(REPLIES, "A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
     load.OTHER_PROTOCOL: Rule(TEST, "A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
     load.LATE_REPLY: Rule(REPLIES, "A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
+    load.CUT_IDS: Rule(
+        TEST,
+        "The server of a custom protocol returned only the low bits of request ids",
+        UNKNOWN,
+        next_step="set id_bits = 31 in the user class",
+    ),
+    load.UNRETURNED_IDS: Rule(
+        REPLIES, "The first replies of a custom protocol lacked the ids of their requests", NOTED
+    ),
     load.ALTERED_ECHO: Rule(
         REPLIES,
         "An envelope's echo had another type or timestamp than its request",

@@ -152,7 +152,9 @@ class CallClient(Client):
     def handle_push(self, row: str, push: Push) -> RequestFailure | None:
         """Show a push to the script, and return why it counts as a failure in its row, if it does."""
         answer = self.user.on_push(push.name, push.payload) if self._has_on_push else None
-        if push.respond is not None:
+        if push.reject is not None and not self._has_on_push:
+            push.reject()
+        elif push.respond is not None:
             push.respond(answer)
         return None
 

@@ -34,6 +34,7 @@ from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.strays import OnStray, Strays
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
+from swarmproof.load.connections.unclaimed_errors import UnclaimedErrors, mark_uncertain
 from swarmproof.load.recording.failures import (
     CheckFailed,
     ConnectionLost,
@@ -43,7 +44,7 @@ from swarmproof.load.recording.failures import (
     UserCodeRaised,
 )
 from swarmproof.load.timing.kernel_times import kernel_times
-from swarmproof.protocols.calls.messages import NO_REQUEST, ErrorReply, Push
+from swarmproof.protocols.calls.messages import NO_REQUEST, ErrorReply, Push, is_error_without_id
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 
@@ -72,6 +73,7 @@ class BaseConnection:
         "_answered_call_ns",
         "_by_id",
         "_gone",
+        "_has_posted",
         "_id",
         "_id_mask",
         "_id_step",
@@ -86,6 +88,7 @@ class BaseConnection:
         "_refusal",
         "_strays",
         "_timed",
+        "_unclaimed",
         "_was_answered",
         "endpoint",
         "event_loop",
@@ -146,6 +149,8 @@ class BaseConnection:
         self.unsent = bytearray()
         self.writing = False  # something is kept in `unsent`
         self._refusal: str | None = None
+        self._has_posted = False
+        self._unclaimed: UnclaimedErrors | None = None
 
     @property
     def label(self) -> str:
@@ -344,6 +349,7 @@ class BaseConnection:
         if len(self.unsent) > MAX_UNSENT_BYTES:
             self._wait_until_sent()
         self._strays.cancelled(request_id)
+        self._has_posted = True
         self._send_with_others(data)
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
@@ -373,15 +379,20 @@ class BaseConnection:
             return None
         pending = self._pending
         oldest = next(iter(pending), None)
+        if self.ids.can_be_narrowed and not self.has_answered and self._strays.explain_by_width(reply, pending):
+            return None
         if reply.request_id is None and isinstance(reply, ErrorReply) and self.session.names_requests:
-            if len(pending) == 1:
-                # It may concern an earlier message, so it refuses nothing and the real reply may still come.
-                reply.message, reply.code = f"{reply.message} (code {reply.code}, without an id)", None
-                self._strays.cancelled(oldest)
+            if len(pending) == 1 and not self._has_posted:
+                mark_uncertain(reply)
+                self._strays.cancelled(oldest)  # the real reply may still come
             else:
                 reply = Push("error", error=reply)
         if reply.request_id is NO_REQUEST and self.on_push is not None:
-            self.on_push(reply, size_bytes, follows_reply or oldest is not None)
+            if pending and self._by_id and is_error_without_id(reply):
+                self._unclaimed = self._unclaimed or UnclaimedErrors(pending, self.on_push)
+                self._unclaimed.hold(reply, size_bytes)
+            else:
+                self.on_push(reply, size_bytes, follows_reply or oldest is not None)
             return None
         if reply.request_id is not None or oldest is None:
             notice = self.session.notice(reply)
@@ -425,6 +436,10 @@ class BaseConnection:
         pending, self._pending = self._pending, {}
         self.is_ready, self.session.ended_by = False, oldest or failure
         self._dispose()
+        if self._unclaimed is not None:
+            if errors := list(filter(None, map(self._unclaimed.claim, pending))):
+                oldest = oldest or ConnectionLost(f"{failure}, after {errors[0]}")
+            self._unclaimed.close()
         if self.session.on_end is not None:
             self.session.on_end(self.session)
         self._fail_all(pending, failure, oldest)

@@ -37,6 +37,8 @@ __all__ = ["MAX_UNSENT_BYTES", "Call", "Connection"]
 # One recv: the kernel's default receive buffer holds about twice this much; larger replies take several.
 RECV_BYTES: Final = 65_536
 
+PING_TIMEOUT: Final = "ping timeout: the server stopped sending pings"
+
 _READ, _WRITE = 1, 2  # libev's event mask
 
 
@@ -47,7 +49,7 @@ class Connection(ExchangingConnection):
     any number of greenlets of one thread.
     """
 
-    __slots__ = ("_chatter_bytes", "_error_source", "_partial_bytes", "_readable", "_timer", "_writable")
+    __slots__ = ("_chatter_bytes", "_error_source", "_partial_bytes", "_ping_timer", "_readable", "_timer", "_writable")
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
@@ -57,6 +59,9 @@ class Connection(ExchangingConnection):
         self._writable: Any = None
         self._readable = self.event_loop.io(raw.fileno(), _READ)
         self._readable.start(self._on_readable if self._timed is None else self._on_readable_in_time)
+        self._ping_timer: Any = None
+        if session.ping_deadline_ns:
+            self._await_ping()
 
     def watch_writing(self, wanted: bool) -> None:
         if wanted:
@@ -177,6 +182,18 @@ class Connection(ExchangingConnection):
         self._timer = self.event_loop.timer(max(delay_ns, 1_000_000) / NS_PER_S)
         self._timer.start(self._on_timer)
 
+    def _await_ping(self) -> None:
+        self._ping_timer = self.event_loop.timer(max(self.session.ping_deadline_ns - monotonic_ns(), 0) / NS_PER_S)
+        self._ping_timer.start(self._on_ping_timer)
+
+    def _on_ping_timer(self) -> None:
+        self._ping_timer.close()
+        # If this process is behind, the ping may be among the unread bytes.
+        if monotonic_ns() < self.session.ping_deadline_ns or self.has_unread(1):
+            self._await_ping()
+        else:
+            self._break(ConnectionLost(PING_TIMEOUT))
+
     def _on_timer(self) -> None:
         self._timer_runs = False
         # After a pause of this process the event loop calls timers before it reads: the reply may be here already.
@@ -189,6 +206,10 @@ class Connection(ExchangingConnection):
             if wait_ns > 0:
                 self._start_timer(wait_ns)
                 return
+            if self._unclaimed is not None and (error := self._unclaimed.claim(request_id)):
+                self._cancel(request_id, call)
+                call.fail(request_id, error)
+                continue
             if not self._by_id:
                 # Whose reply comes next cannot be known any more.
                 self._break(ConnectionLost(AFTER_TIMEOUT), oldest=ReplyTimeout())
@@ -212,6 +233,8 @@ class Connection(ExchangingConnection):
     def _dispose(self) -> None:
         self.is_open = False
         self._readable.close()
+        if self._ping_timer is not None:
+            self._ping_timer.close()
         self._timer.close()
         self._stop_writing()
         self.unsent.clear()

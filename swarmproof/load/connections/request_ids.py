@@ -15,10 +15,15 @@ import itertools
 import os
 from typing import Any, ClassVar, Final, NamedTuple
 
+from swarmproof.protocols.errors import LocalProtocolError
+
 # 2**64 divided by the golden ratio, odd: consecutive ids land far apart (Knuth, TAOCP 6.4).
 _STEP: Final = 0x9E3779B97F4A7C15
 # Ids of one lane: at 100,000 requests a second on one connection they last twelve hours; a reconnect takes a new lane.
 _COUNT_BITS: Final = 32
+#: What a signed 32-bit integer holds, and what a double holds exactly.
+SMALL_BITS: Final = 31
+JSON_BITS: Final = 53
 
 
 #: An id as text: a u64 in hexadecimal, the form of protocols whose ids are JSON strings.
@@ -45,12 +50,14 @@ class Origin(NamedTuple):
 class IdSpace:
     """All ids of one process. `bits` is 64, or 53 for peers that keep numbers in doubles (JSON)."""
 
-    __slots__ = ("_inverse", "_lanes", "_start", "mask", "step")
+    __slots__ = ("_inverse", "_lanes", "_start", "can_be_narrowed", "mask", "step")
 
     #: Whose ids `origin` recognises.
     scope: ClassVar[str] = "process"
 
-    def __init__(self, bits: int = 64) -> None:
+    def __init__(self, bits: int = 64, *, can_be_narrowed: bool = False) -> None:
+        #: Whether the script can choose smaller ids with `id_bits`.
+        self.can_be_narrowed = can_be_narrowed
         self.mask = (1 << bits) - 1
         self.step = _STEP & self.mask
         self._inverse = pow(self.step, -1, 1 << bits)
@@ -88,7 +95,7 @@ class SmallIds(IdSpace):
     _numbers: ClassVar = itertools.count()
 
     def __init__(self) -> None:
-        self.mask, self.step = 2**31 - 1, 1
+        self.mask, self.step, self.can_be_narrowed = 2**SMALL_BITS - 1, 1, False
         self._lanes = self._start = 0
 
     def new_lane(self) -> tuple[int, int]:
@@ -100,10 +107,18 @@ class SmallIds(IdSpace):
         return Origin(self._lanes, number) if number and 0 <= request_id <= self.mask else None
 
 
+def needs_small_ids(user: Any) -> bool:
+    """Whether the user's `id_bits` rules out the default ids. Raises LocalProtocolError."""
+    bits = getattr(user, "id_bits", JSON_BITS)
+    if type(bits) is not int or not SMALL_BITS <= bits <= 64:
+        raise LocalProtocolError(f"{type(user).__name__}.id_bits must be from {SMALL_BITS} to 64, not {bits!r}")
+    return bits < JSON_BITS
+
+
 #: The process's ids. One space for all protocols, so that a reply that strays between them is recognised too.
 request_ids = IdSpace()
 #: Those of protocols that may write them as JSON numbers: JavaScript and others round what is larger than 2**53.
-json_request_ids = IdSpace(53)
+json_request_ids = IdSpace(JSON_BITS, can_be_narrowed=True)
 if hasattr(os, "register_at_fork"):
     for _space in (request_ids, json_request_ids):
         os.register_at_fork(after_in_child=_space._restart)

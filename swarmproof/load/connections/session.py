@@ -34,7 +34,7 @@ class Codec(Protocol):
 class Stray(NamedTuple):
     """What broke the protocol outside the check of one reply."""
 
-    kind: str  # of swarmproof.records.measurements.violations
+    kind: str  # of swarmproof.records.measurements.violations, or an observation about ids
     detail: str
     request_id: Any
     got: bytes
@@ -64,6 +64,8 @@ class Session:
     error: RemoteProtocolError | None = None
     #: Set when the server has said goodbye: the text of what that means for a request under way.
     finished: str = ""
+    #: If the server has promised pings: when the connection counts as lost unless another has come.
+    ping_deadline_ns: int = 0
     #: Set by the connection: the client has said goodbye, and the failure with which the connection ended.
     is_leaving: bool = False
     ended_by: RequestFailure | None = None

@@ -13,13 +13,16 @@ Ids tell by themselves which connection issued them (see load.connections.reques
 ones are remembered, and no more than MAX_ABANDONED of each.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from itertools import chain
 from time import monotonic_ns
 from typing import Any, Final
 
-from swarmproof.load.connections.request_ids import IdSpace
+from swarmproof.load.connections.request_ids import SMALL_BITS, IdSpace
 from swarmproof.load.connections.session import Session, Stray
+from swarmproof.protocols.calls.messages import is_error_without_id
 from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, NOTIFICATION
+from swarmproof.records.run.load_kinds import CUT_IDS, UNRETURNED_IDS
 
 # Timed-out and cancelled requests remembered per connection.
 MAX_ABANDONED: Final = 1_024
@@ -83,6 +86,21 @@ class Strays:
             unknown = f"no request of this {self._ids.scope} has this id"
             why = "no request was in flight" if request_id is None else unknown
             self.report(session.unasked_kind, why, request_id, reply)
+        return False
+
+    def explain_by_width(self, reply: Any, pending: Collection[Any]) -> bool:
+        """Before any reply has matched, report signs that our ids are too large. True: that explains this reply."""
+        request_id = reply.request_id
+        if is_error_without_id(reply):
+            if pending and self.session.matches_by_id:
+                self.report(UNRETURNED_IDS, "the server answered with an error that has no id", None, None)
+        elif isinstance(request_id, int | float):
+            sent = set(chain(pending, self._overdue, self._cancelled))
+            if sent and request_id not in sent:
+                if any(type(whole) is int and (whole - request_id) % 2**SMALL_BITS == 0 for whole in sent):
+                    self.report(CUT_IDS, "the server returns only the low bits of each request id", None, None)
+                    return True
+                self.report(UNRETURNED_IDS, "the server answered with an id that was not sent", None, None)
         return False
 
     def give_up(self, answered_call_ns: int) -> None:

@@ -43,7 +43,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNO
 from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
-from swarmproof.records.run.load_kinds import LATE_REPLY
+from swarmproof.records.run.load_kinds import CUT_IDS, LATE_REPLY, UNRETURNED_IDS
 from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery, Kind
 from swarmproof.records.tracking.stream_life import waiting_since_ns
@@ -334,6 +334,9 @@ class Recording:
 
         A late reply is told in the records only: it is no fault of the server's.
         """
+        if stray.kind in (CUT_IDS, UNRETURNED_IDS):
+            recorder.evidence.observe(stray.kind, self.class_name, stray.detail)
+            return
         self.violation(
             stray.kind,
             UNASKED,

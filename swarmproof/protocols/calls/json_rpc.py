@@ -7,6 +7,7 @@ from swarmproof.protocols.calls.codec import MessageCodec, dump_json, parse_json
 from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, as_bytes, error_reply
 from swarmproof.protocols.errors import RemoteProtocolError
 
+NO_SUCH_METHOD: Final = {"code": -32601, "message": "Method not found"}
 #: A JavaScript server omits the result of a method that returns `undefined`.
 _WITHOUT_RESULT: Final = frozenset({"jsonrpc", "id", "error"})
 #: Twice as fast as the constructor of a named tuple.
@@ -36,8 +37,10 @@ class JsonRpcCodec(MessageCodec):
         if "result" not in message and error is None:
             # rpc-websockets names its events in "notification".
             if isinstance(name := message.get("method", message.get("notification")), str):
-                respond = None if request_id is None else partial(self._respond, request_id)
-                return Push(name, message.get("params"), respond=respond)
+                push = Push(name, message.get("params"))
+                if request_id is not None:
+                    push.respond, push.reject = partial(self._respond, request_id), partial(self._reject, request_id)
+                return push
             if request_id is None:
                 return Push("message", message)
             if not message.keys() <= _WITHOUT_RESULT:
@@ -54,6 +57,9 @@ class JsonRpcCodec(MessageCodec):
 
     def _respond(self, request_id: Any, result: Any) -> None:
         self.outbox.append(dump_json({"jsonrpc": "2.0", "id": request_id, "result": result}))
+
+    def _reject(self, request_id: Any) -> None:
+        self.outbox.append(dump_json({"jsonrpc": "2.0", "id": request_id, "error": NO_SUCH_METHOD}))
 
 
 def _unusual_id(request_id: Any) -> Any:

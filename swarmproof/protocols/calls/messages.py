@@ -65,6 +65,8 @@ class Push:
     error: ErrorReply | None = None
     #: Set if the server waits for an answer. It is called with the result of the user's `on_push`.
     respond: Callable[[Any], None] | None = None
+    #: Called instead of `respond` if the user has no `on_push`, where the protocol has an error for that.
+    reject: Callable[[], None] | None = None
 
 
 @dataclass(slots=True)
@@ -73,6 +75,12 @@ class StreamEnd(Push):
 
 
 Message = Reply | ErrorReply | Push
+
+
+def is_error_without_id(message: Any) -> bool:
+    """Whether it reports an error, and names neither a request nor a subscription."""
+    error = message.error if isinstance(message, Push) and message.stream is None else message
+    return isinstance(error, ErrorReply) and error.request_id is None
 
 
 def as_bytes(payload: Any) -> bytes:
@@ -86,5 +94,8 @@ def error_reply(request_id: Any, error: Any) -> ErrorReply:
     """Read an error that is an object with a `code` and a `message`, or any other value. A text is its own code."""
     if not isinstance(error, dict):
         return ErrorReply(request_id, str(error), error if isinstance(error, str) else None, error)
-    code = error.get("code")
-    return ErrorReply(request_id, str(error.get("message", "")), code if type(code) in (int, str) else None, error)
+    code = error["code"] if type(error.get("code")) in (int, str) else None
+    if (message := error.get("message")) is None:
+        shown_elsewhere = ("message",) if code is None else ("message", "code")
+        message = {key: value for key, value in error.items() if key not in shown_elsewhere} or ""
+    return ErrorReply(request_id, str(message), code, error)

@@ -5,6 +5,7 @@
 [2, method, params]         a notification
 """
 
+from collections.abc import Iterable
 from functools import partial
 from typing import Any, Final, NoReturn
 
@@ -40,9 +41,14 @@ class MsgpackRpcCodec(MessageCodec):
 
     def decode(self, data: bytes, is_text: bool) -> Message:
         try:
-            # Servers of the older specification have one type for text and bytes.
-            message = msgpack.unpackb(data, strict_map_key=False, unicode_errors="surrogateescape")
-        except (ValueError, TypeError) as error:
+            try:
+                # Servers of the older specification have one type for text and bytes.
+                message = msgpack.unpackb(data, strict_map_key=False, unicode_errors="surrogateescape")
+            except TypeError:  # a key is an array or a map
+                message = msgpack.unpackb(
+                    data, strict_map_key=False, unicode_errors="surrogateescape", object_pairs_hook=_with_tuple_keys
+                )
+        except (ValueError, TypeError, RecursionError) as error:
             raise RemoteProtocolError("the message is not MessagePack", repr(error)) from None
         match message:
             case [1, int(request_id), None, result]:
@@ -56,11 +62,22 @@ class MsgpackRpcCodec(MessageCodec):
             case [2, str() | bytes() as method, params]:
                 return Push(_text(method), params)
             case [0, int(request_id), str() | bytes() as method, params]:
-                return Push(_text(method), params, respond=partial(self._respond, request_id))
+                respond = partial(self._respond, request_id)
+                return Push(_text(method), params, respond=respond, reject=partial(respond, None, "Method not found"))
         raise RemoteProtocolError("the message is not MessagePack-RPC")
 
-    def _respond(self, request_id: int, result: Any) -> None:
-        self.outbox.append(_pack((1, request_id, None, result)))
+    def _respond(self, request_id: int, result: Any, error: str | None = None) -> None:
+        self.outbox.append(_pack((1, request_id, error, result)))
+
+
+def _with_tuple_keys(pairs: Iterable[tuple[Any, Any]]) -> dict[Any, Any]:
+    return {_hashable(key): value for key, value in pairs}
+
+
+def _hashable(key: Any) -> Any:
+    if isinstance(key, dict):
+        return tuple((name, _hashable(value)) for name, value in key.items())
+    return tuple(map(_hashable, key)) if isinstance(key, list) else key
 
 
 def _text(method: str | bytes) -> str:

@@ -8,7 +8,7 @@ and is followed by one binary message for each attachment.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -22,6 +22,10 @@ from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 _CONNECT, _DISCONNECT, _EVENT, _ACK, _CONNECT_ERROR, _BINARY_EVENT, _BINARY_ACK = range(7)
 _WITH_ATTACHMENTS: Final = {_EVENT: _BINARY_EVENT, _ACK: _BINARY_ACK}
 _HEAD: Final = re.compile(rb"4(?:[0-4]|[56](\d{1,9})-)(?:(/[^,]*),?)?(\d+)?")
+#: The offsets of the adapters that have connection state recovery: in memory, Redis Streams and MongoDB.
+_OFFSET: Final = re.compile(r"[\w-]{7}(?:\.[\w-]+)?|\d{13}-\d+|[0-9a-f]{24}", re.ASCII)
+#: The longest delay of a JavaScript timer.
+_MAX_DELAY_MS: Final = 2**31 - 1
 #: Counted for each attachment, so that empty ones cannot fill the memory.
 _OVERHEAD_BYTES: Final = 64
 
@@ -40,14 +44,23 @@ class SocketIOCodec(MessageCodec):
     """A request is (event, arguments, namespace, whether it gets an acknowledgement).
 
     The first of `namespaces` is the default. `recovery` outlives the connection: by namespace, it has what a server
-    with connection state recovery needs to resume the session.
+    with connection state recovery needs to resume the session. Such a server adds no offset to `volatile_events`.
     """
 
     def __init__(
-        self, namespaces: Sequence[str], auth: dict[str, Any], recovery: dict[str, dict[str, str]], limit_bytes: int
+        self,
+        namespaces: Sequence[str],
+        auth: dict[str, Any],
+        recovery: dict[str, dict[str, str]],
+        limit_bytes: int,
+        volatile_events: Collection[str] = (),
     ) -> None:
         super().__init__()
         self.ready = False
+        self.pings = 0
+        #: The longest time between two pings that the server has announced, or 0.
+        self.ping_limit_s = 0.0
+        self._volatile_events = volatile_events
         self._namespaces, self._recovery, self._limit_bytes = namespaces, recovery, limit_bytes
         #: The connect packets of the namespaces that the server has yet to confirm.
         self._joining = {
@@ -84,8 +97,10 @@ class SocketIOCodec(MessageCodec):
                 return self._read(packet)
             self._unfinished, self._free_bytes = packet, self._limit_bytes - len(data)
         elif data.startswith(b"2"):
+            self.pings += 1
             self.outbox.append(b"3" + data[1:])
         elif data.startswith(b"0{") and not self.ready:
+            self.ping_limit_s = _ping_limit_s(parse_json(data[1:]))
             self.outbox += self._joining.values()
         elif data == b"1":
             self._finish("the server closed the Engine.IO session")
@@ -118,8 +133,8 @@ class SocketIOCodec(MessageCodec):
         if kind in (_EVENT, _BINARY_EVENT):
             if not (isinstance(body, list) and body and isinstance(body[0], str | int | float)):
                 raise RemoteProtocolError("the event has no name")
-            if namespace in self._recovery and ack_id is None and len(body) > 1 and isinstance(body[-1], str):
-                self._recovery[namespace]["offset"] = body[-1]
+            if namespace in self._recovery and ack_id is None and body[0] not in self._volatile_events:
+                _take_offset(body, self._recovery[namespace])
             respond = None if ack_id is None else partial(self._respond, namespace, ack_id)
             return Push(event_name(body[0], namespace, self._namespaces[0]), _payload(body[1:]), respond=respond)
         if kind == _DISCONNECT:
@@ -147,6 +162,21 @@ class SocketIOCodec(MessageCodec):
 def event_name(event: object, namespace: str, default_namespace: str) -> str:
     """Return what an event is called in the statistics, in `on_push` and in `pushes`."""
     return str(event) if namespace == default_namespace else f"{namespace} {event}"
+
+
+def _ping_limit_s(handshake: dict[str, Any]) -> float:
+    delays_ms = [handshake.get(name, 0) for name in ("pingInterval", "pingTimeout")]
+    is_stated = all(type(delay_ms) in (int, float) and 0 < delay_ms <= _MAX_DELAY_MS for delay_ms in delays_ms)
+    return float(sum(delays_ms)) / 1000 if is_stated else 0.0
+
+
+def _take_offset(event: list[Any], recovery: dict[str, str]) -> None:
+    """Move the last argument to `recovery`. A volatile event has no offset, and only its form can show that."""
+    if len(event) > 1 and isinstance(event[-1], str):
+        if _OFFSET.fullmatch(event[-1]):
+            recovery["offset"] = event.pop()
+        elif not _OFFSET.fullmatch(recovery.get("offset", "")):  # another adapter
+            recovery["offset"] = event[-1]
 
 
 def _read_id(digits: bytes) -> int:

@@ -82,3 +82,13 @@ def test_requests_on_the_wire():
 )
 def test_other_uses_of_the_word_error_are_no_error_object(message):
     assert error_object_in(json.dumps(message)) is None
+
+
+def test_arrays_and_maps_can_be_messagepack_keys():
+    data = bytes.fromhex("940107c0 82 92009101 9102 81039104 05")
+    assert MsgpackRpcCodec().decode(data, False).payload == {(0, (1,)): [2], ((3, (4,)),): 5}
+
+
+def test_an_error_without_a_message_shows_its_other_members():
+    error = JsonRpcCodec().decode(b'{"id": 1, "error": {"code": 7, "reason": "full"}}', True)
+    assert (error.code, error.message) == (7, "{'reason': 'full'}")

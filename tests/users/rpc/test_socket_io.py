@@ -3,6 +3,7 @@
 import pytest
 
 from swarmproof import NotDone, SocketIOUser
+from swarmproof.load.connections.connection import PING_TIMEOUT
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, SessionRefused
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.recorder import recorder
@@ -109,7 +110,34 @@ def test_attachments_count_towards_the_message_limit(service):
 def test_a_server_with_state_recovery_replays_what_was_missed(service):
     with guest(f"{service.url}/recovering", namespaces=()) as (user, _):
         user.client.call("cut")
-        assert next(user.client.pushes("meanwhile", timeout=10))[0] == 1
+        assert next(user.client.pushes("meanwhile", timeout=10)) == 1
+
+
+def test_state_recovery_leaves_payloads_as_the_server_emitted_them(service):
+    with guest(f"{service.url}/recovering", namespaces=(), volatile_events=["declared"]) as (user, _):
+        for sent, event, payload in [
+            (["say", {"ref": 1}], "said", {"ref": 1}),
+            (["say"], "said", None),
+            (["say", b"x", "goodbye"], "said", [b"x", "goodbye"]),
+            (["whisper", "typing", "alice"], "typing", "alice"),
+            (["whisper", "declared", "goodbye"], "declared", "goodbye"),
+        ]:
+            with user.client.pushes(event, timeout=10) as pushes:
+                user.client.emit(*sent)
+                assert next(pushes) == payload
+        user.client.call("cut")
+        assert next(user.client.pushes("meanwhile", timeout=10)) == 1
+
+
+@pytest.mark.further
+def test_a_connection_lasts_as_long_as_the_pings(service):
+    with guest(f"{service.url}/impatient", namespaces=()) as (user, events):
+        user.client.listen(1.5)
+        assert not events.bad
+        user.client.emit("stop pings")
+        user.client.listen(20)
+        assert user.client.call("where") == "/"
+    assert (events.bad, events.good["connect"]) == ({("listen", PING_TIMEOUT): 1}, 2)
 
 
 def test_a_reader_takes_an_http_host(service):

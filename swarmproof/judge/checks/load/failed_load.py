@@ -16,6 +16,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import (
     FAILED_CLASS,
     FAILED_NAME,
+    NARROW_IDS,
     NO_CONNECTION,
     NO_SUCCESS,
     OVERLOAD,
@@ -27,6 +28,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNO
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.records.run.load_kinds import UNRETURNED_IDS
 from swarmproof.records.run.observations import Observation
 
 #: A request name that failed less often is a rare task or a one-off URL.
@@ -36,6 +38,7 @@ REPEATED: Final = 3
 _CHANCE: Final = 0.001
 #: An error can be a whole page.
 _ERROR_CHARS: Final = 160
+_REMEDIES: Final = {UNRETURNED_IDS: NARROW_IDS}
 
 #: By request name, the number of each outcome.
 _Requests = Mapping[str, Sequence[int]]
@@ -67,7 +70,8 @@ class FailedLoad:
             if names := self._why_class_failed(user_class, expected):
                 reported.update(user_class.recorded.requests)
                 text = f"{user_class.name} never worked: {self._describe(names, user_class.recorded.requests)}"
-                yield Observation(FAILED_CLASS, user_class.name, text, next_step=_next_step(names[0]))
+                next_step = self._remedy(user_class.name) or _next_step(names[0])
+                yield Observation(FAILED_CLASS, user_class.name, text, next_step=next_step)
             elif _only_raised(user_class):
                 calls = plural(user_class.recorded.raised_calls, "call")
                 yield Observation(FAILED_CLASS, user_class.name, f"{user_class.name} never worked: its {calls} raised")
@@ -87,7 +91,12 @@ class FailedLoad:
         who = name_some([user_class.name for user_class in self._classes if user_class.recorded.requests])
         what = "request of a task" if latency.count_in(Role.SETUP, OK) and not is_unconnected else "request"
         text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply: {self._usual_error(None)}"
-        return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text)
+        return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text, next_step=self._remedy(None))
+
+    def _remedy(self, class_name: str | None) -> str:
+        """Return the next step for a cause that the clients of this class, or of any, have observed; or ""."""
+        observed = self._latency.evidence.seconds_observed
+        return next((remedy for kind, remedy in _REMEDIES.items() if observed(kind, class_name)), "")
 
     def _failures_without_success(self, requests: _Requests) -> list[str]:
         """Return the failed names, the most frequent first, if nothing shows that the tasks' work was done.

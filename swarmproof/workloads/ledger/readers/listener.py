@@ -79,6 +79,8 @@ class Listener:
         self._cut_at_s: set[int] = set()
         #: Why a missing message proves nothing.
         self.doubt = ""
+        #: The latest exception of the function, other than a lost connection.
+        self.mistake = ""
         self._greenlet = gevent.spawn(self._run)
 
     def wait_until_connected(self) -> None:
@@ -133,6 +135,8 @@ class Listener:
                 error = self._client.error or raised if is_call else raised
                 is_denied = isinstance(error, ReadError) and 400 <= error.status < 500
                 is_cut = isinstance(error, OSError | EOFError | ReadError) or "Closed" in type(error).__name__
+                if is_denied or not is_cut:
+                    self.mistake = f"listen= raised {describe(error)}"
                 if is_denied or not is_cut or not self._started_ns:
                     self.doubt = self.doubt or f"listen= raised {describe(error)}"
                 if is_cut and not is_spared():

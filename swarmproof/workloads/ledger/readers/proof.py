@@ -17,6 +17,7 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import read_faults
+from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
 from swarmproof.workloads.ledger.readers.read_writes import Write, first_changes, histories_of, writes_in
@@ -36,10 +37,12 @@ _LOOKUPS: Final = 3
 _BACKOFF: Final = 1.3
 
 
-def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot) -> str:
+def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot, listener: Listener | None = None) -> str:
     """For a read that found none of these writes."""
     if not acknowledged:
         return "no write was acknowledged"
+    if listener is not None and listener.mistake:
+        return Advised(listener.mistake, "fix that error in the listen= function")
     text = f"the reader found no acknowledged write, such as {acknowledged[0].key!r}"
     if snapshot.stored:
         return (
@@ -149,7 +152,7 @@ class Proof:
             self._problems[reader] = describe(error)
             return False
         if not self._accept(reader, writes, snapshot):
-            self._problems[reader] = why_unproved(writes, snapshot)
+            self._problems[reader] = why_unproved(writes, snapshot, reader.listener)
             reader.close()  # its login may have come before the account existed
         return reader.is_proved
 

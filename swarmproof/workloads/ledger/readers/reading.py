@@ -251,7 +251,7 @@ class FinalRead:
                     ),
                 )
             else:
-                log.proof(None, error=self.error or why_unproved(self._expected, snapshot))
+                log.proof(None, error=self.error or why_unproved(self._expected, snapshot, self.reader.listener))
         if self.error:
             log.fail_read(number, self.error)
             return
