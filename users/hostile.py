@@ -51,6 +51,10 @@ class HostileClient(Client):
         """Attack once, as `kind` (of swarmproof.protocols.hostile.KINDS). True when the server handled it."""
         intended_ns = self.pace.intended()
         call_ns = monotonic_ns()
+        if self.failover is not None:  # each node gets its share of the attacks
+            self.failover.leave(self._endpoint)
+            self._endpoint = self.failover.next_endpoint(self._endpoint)
+            self.recording.use_node(self._endpoint.address)
         try:
             wire = SocketWire((self._endpoint.host, self._endpoint.port), gevent.socket, gevent.sleep)
             outcome = play(new_attack(kind, self._protocol, self._random, self._patience_s), wire)

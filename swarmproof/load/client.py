@@ -16,6 +16,7 @@ from typing import Any, ClassVar, Final, Self
 
 import gevent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.calls.connector import Connector
 from swarmproof.load.calls.hooks import defines
@@ -24,12 +25,20 @@ from swarmproof.load.calls.start_requests import watch_task_sets
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.connection import Connection
+from swarmproof.load.connections.failover import Failover
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.locust_adapter.users import never_thinks
 from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import CheckFailed, ConnectFailed, RequestFailure, ServerError, ServerRefused
+from swarmproof.load.recording.failures import (
+    CheckFailed,
+    ConnectFailed,
+    RequestFailure,
+    ServerError,
+    ServerRefused,
+    WrongNode,
+)
 from swarmproof.load.recording.requests import Recording
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
@@ -114,11 +123,12 @@ class BaseClient:
         self.pace = open_load.new_pace(user)
         self._kernel_times = wants_kernel_times(user)
         self.recording = Recording.of_user(user, self.request_type, endpoint.address)
+        self.failover = Failover(user, endpoint.nodes, self.recording.use_node) if endpoint.nodes else None
         self._call = Call()
         self._engines_id: Any = None  # while a reply to a request of the engine is checked: the id of that
 
     def _connection_to(self, endpoint: Endpoint, new_session: Callable[[], Session] | None = None) -> Connection:
-        return self.connection_class(
+        connection = self.connection_class(
             endpoint,
             new_session or self._session,
             timeout_s=self.timeout_s,
@@ -126,6 +136,9 @@ class BaseClient:
             ids=self.ids,
             kernel_times=self._kernel_times,
         )
+        if endpoint.nodes:
+            connection.failover = self.failover
+        return connection
 
     def for_lane(self, user: Any) -> Self:
         """Return a copy of this client, sharing its connections, for another lane of the user (`--depth`)."""
@@ -188,6 +201,13 @@ class Client(BaseClient):
         """Close the connection, after a short wait that detects duplicate or unexpected replies."""
         self.connector.note_close()
         self.connection.close()
+
+    def switch_node(self, address: str | None = None) -> None:
+        """Send the next request to another node: to `address` if the host lists it, otherwise to the next in turn.
+
+        Requests in flight end first. In `on_connect` it does not return, and `on_connect` runs again at that node.
+        """
+        self.connector.switch_node(address or "")
 
     def start(self, on_start: Callable[[], None]) -> None:
         watch_task_sets(type(self.user))
@@ -269,6 +289,9 @@ class Client(BaseClient):
                     failure = self._check(name, reply, expected)
                 else:
                     failure = self._check_result(name, reply, expected, expect)
+                if failure is not None and self._is_redirected(failure, call.call_ns, first_call_ns):
+                    first_call_ns, call, reply = first_call_ns or call.call_ns, _NOT_SENT, None
+                    continue
                 if failure is None or _allow(failure, allow_errors):
                     call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
                     pace.returned(return_ns)
@@ -290,12 +313,14 @@ class Client(BaseClient):
             if call.return_ns:
                 pace.returned(call.return_ns)
             recording.interrupted(name, intended_ns, call, error, call_ns=first_call_ns)
+            self.connector.note_interruption(error, call.call_ns)
             if observer is not None:
                 observer.add_outcome(outcome_of(self, name, request, first_call_ns or call.call_ns, error, reply=reply))
             raise
         call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns or monotonic_ns()
         pace.returned(return_ns)
-        recording.failed(name, intended_ns, call_ns, return_ns, failure)
+        if not isinstance(failure, WrongNode):  # a redirected request counts where it ends
+            recording.failed(name, intended_ns, call_ns, return_ns, failure)
         if observer is not None:
             observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
         self._give_up(pace, failure, pauses=not call_ns)
@@ -303,6 +328,18 @@ class Client(BaseClient):
 
     #: For calls with expectations, since a subclass may override `perform` without them.
     _request = perform
+
+    def _is_redirected(self, failure: RequestFailure, call_ns: int, first_call_ns: int) -> bool:
+        """Follow the script's `leader_hint`, and return whether the request is to be sent again."""
+        if not (self.connector.has_leader_hint and isinstance(failure, ServerError)):
+            return False
+        if not (hint := self.user.leader_hint(failure)):
+            return False
+        if not isinstance(hint, str | bool):
+            raise TypeError(f'leader_hint must return "host:port", a bool or None, not {type(hint).__name__}')
+        if self.connection.opened_ns <= call_ns:  # otherwise another lane has already moved
+            self.connector.switch_node(hint if isinstance(hint, str) else "")
+        return monotonic_ns() - (first_call_ns or call_ns) < self.timeout_s * NS_PER_S
 
     def _end_without_result(
         self, name: str, intended_ns: int, call: Call, error: BaseException, allow_errors: Collection[int | str]
@@ -312,6 +349,7 @@ class Client(BaseClient):
         self.pace.returned(return_ns)
         if not isinstance(error, RequestFailure):
             self.recording.interrupted(name, intended_ns, call, error)
+            self.connector.note_interruption(error, call.call_ns)
             raise error
         if _allow(error, allow_errors):
             self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, response=call.reply)

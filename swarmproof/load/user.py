@@ -141,8 +141,9 @@ class ProtocolUser(User):
     def _make_engine_connection(self) -> EngineConnection | None:
         connection_class = self.engine_connection_class()
         if connection_class is not None:
-            if defines(type(self), "on_connect"):
-                raise OptionMistake(f"--engine cannot run {type(self).__name__}.on_connect: {self.instead_of_engine}")
+            for hook in ("on_connect", "leader_hint"):
+                if defines(type(self), hook):
+                    raise OptionMistake(f"--engine cannot run {type(self).__name__}.{hook}: {self.instead_of_engine}")
             engine = engine_of_this_thread()
             connection = connection_class(engine, self.client, self.depth, turns_of(engine, self))
             self.client.connection = connection
@@ -290,9 +291,10 @@ class ProtocolUser(User):
 
 
 def endpoint_of(target: Host) -> Endpoint:
-    """The first address of a host as an endpoint."""
+    """Return the endpoint of a host, at its first address."""
     host, port = target.addresses[0]
-    return Endpoint(host, port, tls=target.scheme in ("wss", "tls"), path=target.path)
+    nodes = tuple(target.addresses) if target.addresses[1:] else ()
+    return Endpoint(host, port, tls=target.scheme in ("wss", "tls"), path=target.path, nodes=nodes)
 
 
 def with_tls(endpoint: Endpoint, parsed_options: Any) -> Endpoint:

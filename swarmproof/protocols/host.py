@@ -8,7 +8,7 @@
     kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003       every node of a key-value cluster
     etcd://127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379   every member of an etcd cluster
 
-IPv6 addresses stand in brackets: tcp://[::1]:9000.
+All except gRPC take several addresses: ws://n1:8080,n2:8080/path. IPv6 addresses stand in brackets: tcp://[::1]:9000.
 """
 
 import re
@@ -35,7 +35,7 @@ _EXAMPLES: Final = {
     "grpc": "grpc://127.0.0.1:50051",
     "grpcs": "grpcs://example.org:443",
 }
-_CLUSTERS: Final = frozenset({"kv", "etcd"})
+_SINGLE_ADDRESS: Final = frozenset({"grpc", "grpcs"})
 
 
 class BadHost(LocalProtocolError, ValueError):
@@ -90,8 +90,8 @@ def parse_host(text: str) -> Host:
         authority = rest[:-1]  # what a browser's address bar or a web form adds
     if "@" in authority:
         raise _bad(text, scheme, "contains a user name, which is not supported")
-    if "," in authority and scheme not in _CLUSTERS:
-        raise _bad(text, scheme, "lists several addresses, which only kv:// and etcd:// take")
+    if "," in authority and scheme in _SINGLE_ADDRESS:
+        raise _bad(text, scheme, "lists several addresses, which gRPC users do not take")
     addresses = parse_addresses(authority, text, _EXAMPLES[scheme], _DEFAULT_PORTS.get(scheme))
     return Host("tcp" if scheme == "f00d" else scheme, addresses, path)
 

@@ -13,6 +13,7 @@ from swarmproof.protocols.host import BadHost, Host, format_address, parse_host
     [
         ("tcp://127.0.0.1:9000", Host("tcp", [("127.0.0.1", 9000)], "")),
         ("TCP://LocalHost:9000/", Host("tcp", [("localhost", 9000)], "")),
+        ("ws://a:1,b/x?y=1,2", Host("ws", [("a", 1), ("b", 80)], "/x?y=1,2")),
         (" tcp://[::1]:9000 ", Host("tcp", [("::1", 9000)], "")),
         ("f00d://device:9000", Host("tcp", [("device", 9000)], "")),
         ("ws://127.0.0.1:8080", Host("ws", [("127.0.0.1", 8080)], "")),
@@ -46,7 +47,7 @@ def test_a_host_names_scheme_addresses_and_path(text: str, host: Host):
         ("tcp://[::1", "malformed address or port"),
         ("tcp://::1:9000", "malformed address or port"),
         ("tcp://h:1/path", "has a path"),
-        ("tcp://a:1,b:2", "which only kv:// and etcd:// take"),
+        ("grpc://a:1,b:2", "lists several addresses"),
         ("tcp://a b:1", "contains a space"),
         ("tcp://a\x00:1", "contains a space or control character"),
         ("tcp://a..b:1", "has nothing between two dots of the host name in 'a..b:1'"),

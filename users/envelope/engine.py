@@ -90,12 +90,16 @@ class EnvelopeEngineConnection(StreamConnection):
         size_bytes: int = self.client.user.chosen_payload_bytes
         self._size_bytes = size_bytes
         codec: Codec = self.client.codec
-        self._fast_path = self._columns.fast_path_of(EnvelopeFastPath, size_bytes, self.tally(NAME, size_bytes), codec)
+        self._fast_path = self.find_fast_path()
         self.unit_bytes = echo_writer(size_bytes, codec).unit_bytes
         # The largest payloads fit a frame only in the binary codec; the client's encoder reports that.
         self.streams = self.unit_bytes <= LENGTH_BYTES + MAX_FRAME_BYTES and self.client.layout == DEFAULT_LAYOUT
         self._pool = random_pool(size_bytes)
         self._cursor = shared_cursor(size_bytes)
+
+    def find_fast_path(self) -> Any:
+        tally = self.tally(NAME, self._size_bytes)
+        return self._columns.fast_path_of(EnvelopeFastPath, self._size_bytes, tally, self.client.codec)
 
     def unmake(self, due: bytes, notes: Any) -> list[Request]:
         requests = []

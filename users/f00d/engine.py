@@ -19,7 +19,6 @@ from swarmproof.load.engine.stream import StreamConnection
 from swarmproof.load.recording.failures import (
     CheckFailed,
     ConnectFailed,
-    ConnectionLost,
     ReplyTimeout,
     RequestFailure,
 )
@@ -165,7 +164,7 @@ class F00DEngineConnection(StreamConnection):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         framed: bool = self.client._framed
-        self._fast_path = self._columns.fast_path_of(F00DFastPath, framed, self.tally(TOGGLE, len(RAW_ACK)))
+        self._fast_path = self.find_fast_path()
         self.unit_bytes = len(ACK_HEAD) + MSG_ID_DIGITS + len(ACK_TAIL) if framed else len(RAW_ACK)
         self.heads = self.client.heads
         self.is_on = False  # while it is not open; then the express knows
@@ -175,6 +174,9 @@ class F00DEngineConnection(StreamConnection):
         self._metrics_due_ns = monotonic_ns() + int(random.random() * METRICS_EVERY_NS)
 
     # -- the stream ----------------------------------------------------------------------------------------------
+
+    def find_fast_path(self) -> Any:
+        return self._columns.fast_path_of(F00DFastPath, self.client._framed, self.tally(TOGGLE, len(RAW_ACK)))
 
     def unmake(self, due: bytes, notes: Any) -> list[Request]:
         requests = []
@@ -222,7 +224,7 @@ class F00DEngineConnection(StreamConnection):
             metrics.decode_error(error.reason if error is not None else "unreadable")
         else:
             metrics.not_sent.inc()
-        retriable = isinstance(failure, (ConnectFailed, ConnectionLost, ReplyTimeout))
+        retriable = isinstance(failure, self.client.retried)
         if not retriable or request.tries + 1 >= self._attempts:
             return None
         metrics.retransmit(TIMEOUT if isinstance(failure, ReplyTimeout) else CONNECTION_FAILED)

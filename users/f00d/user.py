@@ -141,10 +141,12 @@ class F00DClient(Client):
         self.retry_jitter_s: float = options.value(parsed, "f00d_retry_jitter")
         self.attempts: int = options.value(parsed, "attempts")
         self.connects_ahead = self._reuses
+        #: In a cluster, a command that one node may have applied is not sent to another.
+        self.retried: tuple[type[RequestFailure], ...] = (ConnectFailed,) if endpoint.nodes else RETRIED
         self._retrying = Retrying(
             stop=stop_after_attempt(self.attempts),
             wait=wait_exponential(multiplier=self.retry_delay_s) + wait_random(0, self.retry_jitter_s),
-            retry=retry_if_exception_type(RETRIED),
+            retry=retry_if_exception_type(self.retried),
             before_sleep=self._before_retry,
             sleep=gevent.sleep,
             reraise=True,
@@ -184,7 +186,7 @@ class F00DClient(Client):
         try:
             try:
                 self._attempt(state)
-            except RETRIED as first:
+            except self.retried as first:
                 self._first_failure = first
                 self._retrying(self._attempt_again, state)
         except RequestFailure as caught:
@@ -246,6 +248,8 @@ class F00DClient(Client):
             self._first_call_ns = self._first_call_ns or call.call_ns
             if not self._reuses:
                 connection.close_later()
+                if self.failover is not None:  # another lane may have connected elsewhere meanwhile
+                    self.recording.use_node(connection.endpoint.address)
         metrics.acknowledged(call.return_ns - call.call_ns)
 
     def _before_retry(self, state: Any) -> None:

@@ -25,7 +25,8 @@ class JsonRpcClient(FastPathClient):
             raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
         super().__init__(user, endpoint)
         is_batched = user.uses_websocket and isinstance(self.connection, BatchedConnection)
-        self.has_fast_path = is_batched and not self._has_check and self.recording.breaker is None
+        has_hooks = self._has_check or self.connector.has_leader_hint
+        self.has_fast_path = is_batched and not has_hooks and self.recording.breaker is None
 
     def _batched_connection_class(self, user: RpcUser, endpoint: Endpoint) -> type[BatchedConnection]:
         is_plain = user.uses_websocket and not endpoint.tls and endpoint.max_message_bytes >= RECV_BYTES

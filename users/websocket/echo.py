@@ -66,7 +66,6 @@ class WebSocketEchoClient(Client):
     request_type = "websocket"
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
-        self._endpoint = endpoint
         self._size_bytes: int = user.payload_bytes(user.environment.parsed_options)
         self.has_ids = self._size_bytes >= TEXT_ID_CHARS
         self._filler = "".join(random.choices(_FILLER, k=_FILLER_POOL_CHARS))
@@ -83,7 +82,7 @@ class WebSocketEchoClient(Client):
         return None if reply is None else reply.payload
 
     def _session(self) -> Session:
-        return EchoSession(self._endpoint, self.has_ids)
+        return EchoSession(self.connection.endpoint, self.has_ids)
 
     def _encode(self, request_id: int, request: type) -> tuple[int, bytes, str | bytes]:
         message: str | bytes

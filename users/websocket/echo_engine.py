@@ -110,11 +110,14 @@ class WebSocketEchoEngineConnection(StreamConnection):
         size_bytes: int = self.client._size_bytes
         self._size_bytes = size_bytes
         self._kind: int | None = {"text": 0, "binary": 1}.get(self.client.user.echo_message_kind)
-        tallies = [self.tally(name, size_bytes) for name in _NAMES]
-        self._fast_path = self._columns.fast_path_of(WebSocketEchoFastPath, size_bytes, self._kind, *tallies)
+        self._fast_path = self.find_fast_path()
         self.streams = self.client.has_ids
         self._head_bytes = len(reply_heads(size_bytes)[0])
         self.unit_bytes = self._head_bytes + size_bytes
+
+    def find_fast_path(self) -> Any:
+        tallies = [self.tally(name, self._size_bytes) for name in _NAMES]
+        return self._columns.fast_path_of(WebSocketEchoFastPath, self._size_bytes, self._kind, *tallies)
 
     def opened(self) -> None:
         super().opened()

@@ -79,6 +79,7 @@ class CountingSession(WebSocketSession):
 
     def __init__(self, endpoint: Endpoint) -> None:
         super().__init__(endpoint)
+        self.ledger = _ledgers.setdefault(endpoint.address, Ledger())
         self.sent: Counter[type] = Counter()
         self.first: tuple[Counts, Counts] | None = None
 
@@ -96,14 +97,12 @@ class WebSocketPerformanceClient(Client):
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
-        self._endpoint = endpoint
         self._is_alone: bool = options.value(parsed, "alone")
         size_bytes: int = user.payload_bytes(parsed)
         # None of them may be the question: that has no digit at its end.
         self._texts = [random_text(max(0, size_bytes - 1)) + "0" * (size_bytes > 0) for _ in range(_TEXTS)]
         self._payloads = Payloads(size_bytes)
         self._next_text = 0
-        self._ledger = _ledgers.setdefault(endpoint.address, Ledger())
         super().__init__(user, endpoint)
 
     def text(self) -> bool:
@@ -128,13 +127,13 @@ class WebSocketPerformanceClient(Client):
         return True
 
     def _session(self) -> Session:
-        return CountingSession(self._endpoint)
+        return CountingSession(self.connection.endpoint)
 
     def _encode(self, request_id: int, request: type | None) -> tuple[int, bytes, Any]:
         session: Any = self.connection.session
         if request is None:
             return request_id, session.frame(QUESTION), (session, counts_of(session.sent))
-        self._ledger.sent[request] += 1
+        session.ledger.sent[request] += 1
         if request is bytes:
             return request_id, session.frame(self._payloads.next()), None
         self._next_text = (self._next_text + 1) % _TEXTS
@@ -160,8 +159,8 @@ class WebSocketPerformanceClient(Client):
         if grown.text < due.text or grown.binary < due.binary:
             return f"{grown.total} messages counted of {due.total} that this connection has sent"
         if self._is_alone:
-            self._ledger.first = self._ledger.first or counted
-            grown, most = counted.since(self._ledger.first), self._ledger.counts()
+            session.ledger.first = session.ledger.first or counted
+            grown, most = counted.since(session.ledger.first), session.ledger.counts()
             if grown.text > most.text or grown.binary > most.binary:
                 return f"{grown.total} messages counted of {most.total} that were sent in all"
         return ""

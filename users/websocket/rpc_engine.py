@@ -225,15 +225,16 @@ class WebSocketRpcEngineConnection(StreamConnection):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        mix = tuple(self.client.user.engine_mix.items())
-        tallies = [self.tally(method, 0) for method, _ in mix]
-        text_bytes: int = self.client.user.chosen_payload_bytes
-        self._fast_path = self._columns.fast_path_of(
-            WebSocketRpcFastPath, mix, self.client.dialect, text_bytes, *tallies
-        )
+        self._fast_path = self.find_fast_path()
         self._shape = _SHAPES[self.client.dialect]
         self.streams = not self.client.has_own_checks
         self._is_plain = False
+
+    def find_fast_path(self) -> Any:
+        mix = tuple(self.client.user.engine_mix.items())
+        tallies = [self.tally(method, 0) for method, _ in mix]
+        text_bytes: int = self.client.user.chosen_payload_bytes
+        return self._columns.fast_path_of(WebSocketRpcFastPath, mix, self.client.dialect, text_bytes, *tallies)
 
     def opened(self) -> None:
         super().opened()

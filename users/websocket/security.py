@@ -51,7 +51,7 @@ class WebSocketSecurityClient(WebSocketEchoClient):
         return self.perform("forbidden text", FORBIDDEN_CONTENT) is not None
 
     def _session(self) -> Session:
-        return SecuritySession(self._endpoint, self.has_ids)
+        return SecuritySession(self.connection.endpoint, self.has_ids)
 
     def _encode(self, request_id: int, request: type | Literal["forbidden content"]) -> tuple[int, bytes, Any]:
         if request != FORBIDDEN_CONTENT:

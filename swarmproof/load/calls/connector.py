@@ -7,6 +7,7 @@ there and in readers, where `None` would pass for a login or an empty list.
 """
 
 import contextlib
+import itertools
 from collections.abc import Iterator
 from random import random
 from time import monotonic_ns
@@ -25,6 +26,7 @@ from swarmproof.load.recording.failures import (
     RequestFailure,
     SetupFailed,
     UserCodeRaised,
+    WrongNode,
 )
 from swarmproof.load.recording.requests import ends_a_user
 from swarmproof.records.tracking.call_log import unobserved
@@ -34,6 +36,8 @@ if TYPE_CHECKING:
 
 #: After so long without a connection attempt, the backoff starts again.
 _CALM_S: Final = 3 * CONNECT_BACKOFF_MAX_S
+#: How often a user that leaves a node checks whether its other lanes have their replies.
+_DRAIN_POLL_S: Final = 0.002
 
 
 class Connector:
@@ -43,9 +47,11 @@ class Connector:
         "_backoff_s",
         "_client",
         "_dialled_ns",
+        "_is_switching",
         "_opener",
         "_prepared",
         "_prepared_ns",
+        "has_leader_hint",
         "has_on_connect",
         "is_in_push",
         "is_reader",
@@ -57,6 +63,8 @@ class Connector:
         self._client = client
         self._opener = Opener()
         self.has_on_connect = defines(client.user.__class__, "on_connect")
+        self.has_leader_hint = defines(client.user.__class__, "leader_hint")
+        self._is_switching = False
         self.start_requests = StartRequests(type(client.user).__name__)
         client.recording.start_requests, client.recording.reserves_connect = self.start_requests, True
         #: The greenlet that is running `on_connect`.
@@ -113,9 +121,61 @@ class Connector:
         if self.is_prepared:
             self._dialled_ns = 0
 
+    def switch_node(self, hint: str) -> None:
+        """Have the next request connect to another node. Raises WrongNode within `on_connect`."""
+        connection = self._client.connection
+        if self.preparing is getcurrent():
+            connection.leave_node(hint)
+            raise WrongNode
+        if self.is_prepared:
+            connection.leave_node(hint)
+            self._prepared, self._is_switching = None, True
+            self.update_readiness()
+        elif connection.failover is not None:
+            connection.failover.suggest(hint)
+
+    def note_interruption(self, error: BaseException, call_ns: int) -> None:
+        """A script's `gevent.Timeout` leaves a silent node, as the client's timeout does."""
+        connection = self._client.connection
+        is_timeout = isinstance(error, gevent.Timeout) and connection.failover is not None
+        if is_timeout and self.is_prepared and connection.ends_at_timeout(call_ns):
+            self.switch_node("")
+
     def _connect(self, _timeout_s: float) -> None:
+        """Try `on_connect` once at each node, and until the deadline while it asks for another."""
+        client = self._client
+        if self._is_switching:
+            self._drain()
+        deadline_ns = monotonic_ns() + client.connect_deadline_s * 1e9
+        for attempt in itertools.count(1):
+            try:
+                self._connect_once()
+                return
+            except SetupFailed as failure:
+                cause, now_ns = failure.cause, monotonic_ns()
+                has_untried = attempt < client.connection.node_count
+                if isinstance(cause, WrongNode) and (has_untried or now_ns < deadline_ns):
+                    self._is_switching = True
+                    continue
+                recorded = cause if isinstance(cause, UserCodeRaised) else failure
+                client.recording.connection_attempt(self._dialled_ns or now_ns, now_ns, recorded)
+                if isinstance(cause, UserCodeRaised) or not has_untried:
+                    raise
+
+    def _drain(self) -> None:
+        """Close the connection after its requests have ended, whose outcomes would otherwise be unknown."""
+        connection = self._client.connection
+        deadline_ns = monotonic_ns() + connection.timeout_ns
+        while connection.is_open and (connection.in_flight or connection.unsent) and monotonic_ns() < deadline_ns:
+            gevent.sleep(_DRAIN_POLL_S)
+        if connection.is_open and connection.in_flight:
+            connection.drop()
+        connection.close(0)
+
+    def _connect_once(self) -> None:
         client = self._client
         self._back_off()
+        self._is_switching = False
         self._prepared = None
         self._dialled_ns = 0
         client.connection.open(client.connect_deadline_s, on_attempt=self._on_attempt)
@@ -125,11 +185,7 @@ class Connector:
             if client.has_setup:
                 self._prepare()
         except RequestFailure as cause:
-            failure = SetupFailed(cause, "on_connect" if self.has_on_connect else "subscribing")
-            recorded = cause if isinstance(cause, UserCodeRaised) else failure
-            began_ns = began_ns or monotonic_ns()
-            client.recording.connection_attempt(began_ns, monotonic_ns(), recorded)
-            raise failure from None
+            raise SetupFailed(cause, "on_connect" if self.has_on_connect else "subscribing") from None
         self._prepared, self._prepared_ns = client.connection.session, monotonic_ns()
         count_connection(client.user, self._prepared)
         self.update_readiness()
@@ -166,8 +222,12 @@ class Connector:
     def _back_off(self) -> None:
         """Wait longer after each connection in a row that was of no use. `Opener` paces the refused ones."""
         elapsed_s = (monotonic_ns() - self._dialled_ns) / 1e9
-        if not self._dialled_ns or elapsed_s > _CALM_S or self.is_reader or self._was_useful():
+        never_waits = self.is_reader and not self._is_switching
+        if not self._dialled_ns or elapsed_s > _CALM_S or never_waits or self._was_useful():
             self._backoff_s = 0.0
+            return
+        if self._client.failover is not None:
+            self._client.failover.wait_to_revisit()
             return
         wait_s = self._backoff_s * (0.75 + random() / 2) - elapsed_s
         self._backoff_s = min(2 * self._backoff_s or CONNECT_BACKOFF_S, CONNECT_BACKOFF_MAX_S)

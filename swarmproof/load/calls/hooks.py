@@ -6,6 +6,7 @@ import logging
 from typing import Any, ClassVar, Final
 
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.recording.failures import ServerError
 
 logger = logging.getLogger(__name__)
 
@@ -22,6 +23,13 @@ class ConnectionHooks:
         Its requests wait for their replies. One that fails raises, which closes the connection.
         """
 
+    def leader_hint(self, error: ServerError) -> str | bool | None:
+        """Override this to follow a "not the leader" error: return the leader's address, or True if it names none.
+
+        The client then moves to that node and sends the request again, so the error must mean that it had no effect.
+        """
+        return None
+
 
 class PushHooks(ConnectionHooks):
     """A mixin for users whose protocol has pushed messages."""
@@ -33,7 +41,7 @@ class PushHooks(ConnectionHooks):
         """
 
 
-_PARAMETERS: Final = {"on_connect": ("self",), "on_push": ("self", "name", "payload")}
+_PARAMETERS: Final = {"on_connect": ("self",), "leader_hint": ("self", "error"), "on_push": ("self", "name", "payload")}
 
 
 @functools.lru_cache(maxsize=256)

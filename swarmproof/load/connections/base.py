@@ -21,6 +21,7 @@ from greenlet import greenlet
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.call import Call
+from swarmproof.load.connections.failover import Failover
 from swarmproof.load.connections.opening import (
     CLOSED_BY_SERVER,
     CONNECT_DEADLINE_S,
@@ -37,6 +38,7 @@ from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.connections.unclaimed_errors import UnclaimedErrors, mark_uncertain
 from swarmproof.load.recording.failures import (
     CheckFailed,
+    ConnectFailed,
     ConnectionLost,
     RequestFailure,
     ServerRefused,
@@ -92,6 +94,7 @@ class BaseConnection:
         "_was_answered",
         "endpoint",
         "event_loop",
+        "failover",
         "ids",
         "is_open",
         "is_ready",
@@ -121,6 +124,8 @@ class BaseConnection:
         kernel_times: bool = False,
     ) -> None:
         self.endpoint = endpoint
+        #: Changes the address of `endpoint` from one connection to the next, if there are several.
+        self.failover: Failover | None = None
         self.timeout_s = timeout_s
         self.is_open = False
         #: Whether a request can go out without the client's `Connector`, which sets it.
@@ -156,6 +161,10 @@ class BaseConnection:
     def label(self) -> str:
         """Which connection a record speaks of: the server's address and a number of this process."""
         return f"{self.endpoint.address}#{self._lane}"
+
+    @property
+    def node_count(self) -> int:
+        return 1 if self.failover is None else len(self.failover.nodes)
 
     @property
     def in_flight(self) -> int:
@@ -236,7 +245,21 @@ class BaseConnection:
         """
         if self.is_open:
             return
-        self._opener.open(self._dial, deadline_s, attempt_timeout_s, on_attempt)
+        self._opener.open(self._dial_node, deadline_s, attempt_timeout_s, on_attempt, self.node_count)
+
+    def _dial_node(self, timeout_s: float) -> None:
+        if self.failover is not None:
+            self.endpoint = self.failover.next_endpoint(self.endpoint)
+        try:
+            self._dial(timeout_s)
+        except ConnectFailed:
+            self.leave_node()
+            raise
+
+    def leave_node(self, hint: str = "") -> None:
+        """Make the next connection to another node, if there is one: preferably to the address `hint`."""
+        if self.failover is not None:
+            self.failover.leave(self.endpoint, hint)
 
     def _dial(self, timeout_s: float) -> None:
         session = self._new_session()
@@ -251,6 +274,8 @@ class BaseConnection:
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         """This socket is connected, and its session ready: requests may go."""
+        if self.failover is not None:
+            self.failover.on_connected(self.endpoint.address)
         self._was_answered = self.has_answered
         self._reset()
         hub = get_hub()
@@ -403,6 +428,13 @@ class BaseConnection:
                 return None
         return pending.pop(oldest)
 
+    def ends_at_timeout(self, call_ns: int) -> bool:
+        """Whether the timeout of a request that was sent at `call_ns` ends the connection.
+
+        Without ids, the owner of the next reply is unknown. A node that has answered a later request is not down.
+        """
+        return not self._by_id or (self.failover is not None and self._answered_call_ns < call_ns)
+
     def was_disturbed_by_us(self) -> None:
         """The server answered what is no request (a ping); for those who foretell replies."""
 
@@ -433,6 +465,8 @@ class BaseConnection:
             return
         if self._refusal is not None:
             failure, oldest = self._refused(self._refusal), None
+        if self.failover is not None and not self.session.is_leaving:
+            self.leave_node()
         pending, self._pending = self._pending, {}
         self.is_ready, self.session.ended_by = False, oldest or failure
         self._dispose()

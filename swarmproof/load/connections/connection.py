@@ -210,8 +210,7 @@ class Connection(ExchangingConnection):
                 self._cancel(request_id, call)
                 call.fail(request_id, error)
                 continue
-            if not self._by_id:
-                # Whose reply comes next cannot be known any more.
+            if self.ends_at_timeout(call.call_ns):
                 self._break(ConnectionLost(AFTER_TIMEOUT), oldest=ReplyTimeout())
                 return
             del self._pending[request_id]

@@ -5,6 +5,7 @@ that lost one server together must not come back together.
 """
 
 import errno
+import itertools
 import ssl
 from collections.abc import Callable
 from random import random
@@ -132,17 +133,19 @@ class Opener:
         deadline_s: float,
         attempt_timeout_s: float,
         on_attempt: OnAttempt | None,
+        nodes: int = 1,
     ) -> None:
         """Call `dial(timeout_s)`, trying again until `deadline_s` is over; once if it is 0. Raises ConnectFailed.
 
-        `attempt_timeout_s` is for one attempt, and none goes on after the deadline.
+        `attempt_timeout_s` is for one attempt, and none goes on after the deadline. If `dial` tries several `nodes` in
+        turn, there is a pause only after all have failed, and a deadline of 0 allows one attempt at each.
         """
         while self._opening is not None:
             if self._opening.get():  # False: the one who tried was stopped, the next in line tries
                 return
         opening = self._opening = AsyncResult()
         try:
-            self._try(dial, deadline_s, attempt_timeout_s, on_attempt)
+            self._try(dial, deadline_s, attempt_timeout_s, on_attempt, nodes)
             opening.set(True)
         except ConnectFailed as failure:
             opening.set_exception(failure)
@@ -155,12 +158,16 @@ class Opener:
 
     @staticmethod
     def _try(
-        dial: Callable[[float], None], deadline_s: float, attempt_timeout_s: float, on_attempt: OnAttempt | None
+        dial: Callable[[float], None],
+        deadline_s: float,
+        attempt_timeout_s: float,
+        on_attempt: OnAttempt | None,
+        nodes: int,
     ) -> None:
         deadline_ns = monotonic_ns() + int(deadline_s * NS_PER_S)
         last_s = min(LAST_ATTEMPT_S, deadline_s / 4)
         backoff_s, left_s = CONNECT_BACKOFF_S, deadline_s or attempt_timeout_s
-        while True:
+        for attempt in itertools.count(1):
             started_ns = monotonic_ns()
             failed: ConnectFailed | None = None
             try:
@@ -173,6 +180,9 @@ class Opener:
             if failed is None:
                 return
             left_s = (deadline_ns - ended_ns) / NS_PER_S
+            if attempt % nodes and (left_s > 0 or not deadline_s):
+                left_s = left_s if deadline_s else attempt_timeout_s
+                continue
             if left_s <= last_s:
                 raise failed
             gevent.sleep(min(backoff_s + random() * CONNECT_JITTER_S, left_s - last_s))

@@ -62,6 +62,8 @@ class Endpoint(NamedTuple):
     max_message_bytes: int = MAX_MESSAGE_BYTES
     #: In place of `ca_file`, for a client certificate.
     context: ssl.SSLContext | None = None
+    #: All addresses of a host that lists several.
+    nodes: tuple[tuple[str, int], ...] = ()
 
     @property
     def address(self) -> str:

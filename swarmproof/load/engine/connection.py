@@ -260,7 +260,7 @@ class EngineConnection(Lifecycle):
             request_id, request = next(iter(pending.items()))
             if request.call_ns + self.timeout_ns > now_ns:
                 break
-            if not self._by_id:
+            if self.ends_at_timeout(request.call_ns):
                 self._break(ConnectionLost(AFTER_TIMEOUT), oldest=ReplyTimeout())
                 return
             if failures == MAX_FAILURES:

@@ -78,6 +78,7 @@ class Lifecycle(ExchangingConnection):
             kernel_times=given.kernel_times,
         )
         self.on_push = given.on_push
+        self.failover = given.failover
         self.client: Any = client
         self.recording = client.recording
         self.wanted = Event()  # set while a slot is ready and there is no connection
@@ -234,6 +235,10 @@ class Lifecycle(ExchangingConnection):
             super()._dial(timeout_s)
 
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+        if self.failover is not None:  # requests are counted by node, and these are the previous node's
+            while self._lost:
+                self._fail_some()
+            self._tallies.clear()
         super()._start(raw, tls, session)
         self._fd = raw.fileno()
         self._columns.reserve(self._fd)

@@ -61,6 +61,10 @@ class StreamConnection(EngineConnection):
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
 
+    def find_fast_path(self) -> Any:
+        """Return the fast path that counts in the tallies of the current node."""
+        return self._fast_path
+
     def take_unforetold(self, data: bytes, start: int, now_ns: int) -> int:
         """Check and record the unpredicted reply at `start`, to a batch of one. May run the scenario's code.
 
@@ -99,6 +103,8 @@ class StreamConnection(EngineConnection):
         self._next_trial = FIRST_TRIAL_REPLIES
 
     def opened(self) -> None:
+        if self.failover is not None:
+            self._fast_path = self.find_fast_path()
         self._columns.clear(self._fd)
         self._fast_path.opened(self._fd, self)
 

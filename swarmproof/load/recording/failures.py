@@ -9,6 +9,7 @@
     │   └── SetupFailed    there was one, but its `on_connect` failed
     ├── ServerRefused      the server answered, and said no
     │   └── ServerError    with the code and the details of its error
+    ├── WrongNode          `on_connect` asked for another node
     └── UserCodeRaised     the scenario's own code raised while the request was made or checked
 
 Locust keys its error table by the text of the exception, so the text is all that `repr` shows: the same failure
@@ -79,6 +80,13 @@ class SetupFailed(ConnectFailed):
     def __init__(self, cause: RequestFailure, step: str) -> None:
         super().__init__(f"{step} failed: {cause}")
         self.cause = cause
+
+
+class WrongNode(RequestFailure):
+    """Ends an `on_connect` that has asked for another node."""
+
+    def __init__(self) -> None:
+        super().__init__("it asked for another node")
 
 
 class ServerRefused(RequestFailure):

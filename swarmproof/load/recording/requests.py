@@ -34,7 +34,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 )
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.load.recording.breakers import breaker_of
-from swarmproof.load.recording.failures import RequestFailure, ScriptTimeout, UserCodeRaised
+from swarmproof.load.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
 from swarmproof.load.timing.pace import end_wait
 from swarmproof.records.measurements import violations
@@ -66,6 +66,8 @@ class Recording:
     #: The row for names beyond the limit.
     others = OTHER_NAMES
     role = Role.REQUEST
+    #: The address under which requests are counted, if the host lists several.
+    node = ""
     #: Whether the row "connect" is taken by connection attempts, so that a request of that name needs another.
     reserves_connect = False
     #: Those of the client's user, if it has one connection.
@@ -93,6 +95,15 @@ class Recording:
     def of_user(user: Any, request_type: str, url: str) -> "Recording":
         return Recording(user.environment, request_type, url, user.context, type(user).__name__)
 
+    def use_node(self, address: str) -> None:
+        """Count the following requests for this node. Each node has separate tallies, so a request costs no more."""
+        if address != self.node:
+            self.node = self._url = address
+            self._tallies = {}
+
+    def _count_for_node(self, outcome: int) -> None:
+        recorder.evidence.load.classes[self.class_name].nodes[self.node][outcome] += 1
+
     def _record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int) -> None:
         recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome)
         count_request(life_of(getcurrent()), operation, outcome, self.class_name)
@@ -113,6 +124,8 @@ class Recording:
         """Return a recording for something other than the tasks' requests. The circuit breaker does not see it."""
         recording = copy.copy(self)
         recording.role, recording.breaker, recording._tallies = role, None, {}
+        if role in (Role.CONNECT, Role.PUSH):
+            recording.node = ""
         if role is Role.PUSH:
             recording.others = OTHER_MESSAGES
         return recording
@@ -149,14 +162,14 @@ class Recording:
 
     def tally(self, name: str, length: int) -> Tally:
         """The batch of operation `name` with responses of this size."""
-        return self.statistics.tally(*self._row(name), length, class_name=self.class_name)
+        return self.statistics.tally(*self._row(name), length, class_name=self.class_name, node=self.node)
 
     def tally_of(self, name: str) -> Any:
         """The batch of operation `name`, and what adds to it: when a request was meant to go, went, was answered."""
         known = self._tallies.get(name)
         if known is not None:
             return known
-        tally = self.statistics.tally(*self._row(name), 0, singly=True, class_name=self.class_name)
+        tally = self.statistics.tally(*self._row(name), 0, singly=True, class_name=self.class_name, node=self.node)
         note_request_name(life_of(getcurrent()), self.operation(name))
         known = (tally, tally.intended.append, tally.call.append, tally.returned.append)
         if tally.name == self._shown(name):  # there is no end to the others
@@ -177,6 +190,8 @@ class Recording:
             add_returned(return_ns)
             return
         self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
+        if self.node:
+            self._count_for_node(OK)
         self._fire(
             request_type=self.request_type,
             name=self._shown(name),
@@ -211,8 +226,10 @@ class Recording:
         elif self.breaker is not None:
             self.breaker.failed(failure.text, caller)
         self._note_failure(failure)
-        call_ns = call_ns or intended_ns
         outcome = UNKNOWN if unknown else FAILED
+        if self.node and call_ns and not isinstance(failure, ConnectFailed):
+            self._count_for_node(outcome)
+        call_ns = call_ns or intended_ns
         self._record(self._row(name)[0], intended_ns, call_ns, return_ns, outcome)
         self._fire(
             request_type=self.request_type,

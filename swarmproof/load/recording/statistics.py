@@ -64,6 +64,7 @@ class Tally:
     __slots__ = (
         "_class_name",
         "_environment",
+        "_node",
         "adding",
         "appends",
         "call",
@@ -78,9 +79,18 @@ class Tally:
     )
 
     def __init__(
-        self, environment: Any, operation: str, request_type: str, name: str, length: int, *, class_name: str = ""
+        self,
+        environment: Any,
+        operation: str,
+        request_type: str,
+        name: str,
+        length: int,
+        *,
+        class_name: str = "",
+        node: str = "",
     ) -> None:
         self._class_name = class_name
+        self._node = node
         self._environment = environment
         self.operation = operation
         self.request_type = request_type
@@ -124,7 +134,10 @@ class Tally:
 
     def _count_for_class(self, successes: int) -> None:
         if self._class_name and successes:
-            recorder.evidence.load.classes[self._class_name].count_request(self.operation, OK, successes)
+            account = recorder.evidence.load.classes[self._class_name]
+            account.count_request(self.operation, OK, successes)
+            if self._node:
+                account.nodes[self._node][OK] += successes
 
     def parts(self) -> Iterator[None]:
         """Hand on all that was added. The lists stay the same objects, and take what is added between the parts."""
@@ -213,7 +226,7 @@ class Statistics:
 
     def __init__(self, environment: Any) -> None:
         self._environment = environment
-        self._tallies: dict[tuple[str, str, int, bool, str], Tally] = {}
+        self._tallies: dict[tuple[str, str, int, bool, str, str], Tally] = {}
         self._looks = 0
         self._batches: deque[Iterator[None]] = deque()  # those that somebody has begun to hand on
         loop = get_hub().loop
@@ -231,14 +244,22 @@ class Statistics:
         environment.events.spawning_complete.add_listener(self._on_spawned)
 
     def tally(
-        self, operation: str, request_type: str, name: str, length: int, *, singly: bool = False, class_name: str = ""
+        self,
+        operation: str,
+        request_type: str,
+        name: str,
+        length: int,
+        *,
+        singly: bool = False,
+        class_name: str = "",
+        node: str = "",
     ) -> Tally:
-        """Return the tally that all connections of a user class share. `singly`: its `counts` stay empty."""
-        key = (request_type, name, length, singly, class_name)
+        """Return the tally that the connections of a user class to a node share. `singly`: its `counts` stay empty."""
+        key = (request_type, name, length, singly, class_name, node)
         tally = self._tallies.get(key)
         if tally is None:
             tally = self._tallies[key] = Tally(
-                self._environment, operation, request_type, name, length, class_name=class_name
+                self._environment, operation, request_type, name, length, class_name=class_name, node=node
             )
         return tally
 

@@ -67,6 +67,11 @@ class ClassAccount:
     #: The request names that users sent before their first task.
     start_requests: set[str] = field(default_factory=set)
     connections: ConnectionAccount = field(default_factory=ConnectionAccount)
+    #: As `requests`, by the address that they were sent to. Only for a host that lists several.
+    nodes: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(OUTCOMES)))
+
+    def add_node(self, address: str) -> None:
+        self.nodes.setdefault(address, [0] * len(OUTCOMES))
 
     def count_request(self, operation: str, outcome: int, count: int = 1) -> None:
         self.requests[operation][OK if outcome == NO_RESPONSE else outcome] += count
@@ -82,6 +87,7 @@ class ClassAccount:
             "tasks": dict(self.tasks),
             "unrunnable": sorted(self.unrunnable),
             "requests": dict(self.requests),
+            "nodes": dict(self.nodes),
             "raised_calls": self.raised_calls,
             "start_requests": sorted(self.start_requests),
             "connections": self.connections.to_plain(),
@@ -98,10 +104,10 @@ class ClassAccount:
         for name, count in plain.get("tasks", {}).items():
             self.count_task(str(name), int(count))
         self.unrunnable.update(map(str, plain.get("unrunnable", ())))
-        for operation, counts in plain.get("requests", {}).items():
-            totals = self.requests[str(operation)]
-            for outcome in OUTCOMES:
-                totals[outcome] += int(counts[outcome])
+        for key, totals in (("requests", self.requests), ("nodes", self.nodes)):
+            for name, counts in plain.get(key, {}).items():
+                for outcome in OUTCOMES:
+                    totals[str(name)][outcome] += int(counts[outcome])
         self.raised_calls += int(plain.get("raised_calls", 0))
         self.start_requests.update(map(str, plain.get("start_requests", ())))
         self.connections.add(plain.get("connections", {}), shift_s)

@@ -32,7 +32,7 @@ class _ReaderRecording(Recording):
     """Records nothing. A failure spoils the read even if the script catches it: it must not pass for absence."""
 
     def __init__(self, reader: ReadClient, client: CallClient) -> None:
-        self._reader, self._connector = reader, client.connector
+        self._reader, self._client, self._connector = reader, client, client.connector
         self.request_type, self.breaker = client.request_type, None
 
     def succeeded(self, name: str, *_: Any, **__: Any) -> None:
@@ -44,6 +44,7 @@ class _ReaderRecording(Recording):
     ) -> None:
         if self._connector.preparing is None and not isinstance(failure, UnexpectedResult):
             self._reader.error = _read_error(f"{name} failed: {failure}", failure)
+            self._client.connection.leave_node()
 
     def _ignore(self, *_: Any, **__: Any) -> None:
         pass
@@ -64,11 +65,14 @@ def open_client(reader: ReadClient, environment: Any, user_classes: list[Any], h
     user_class = _choose(user_classes, environment, host)
     if type(reader.protocol_user) is not user_class:
         reader.protocol_user = user_class(environment)
+    previous = getattr(reader.protocol_user.client, "failover", None)
     try:
         client: CallClient = reader.protocol_user.separate_client(host)
     except (LocalProtocolError, OptionMistake) as mistake:
         raise BrokenReader(str(mistake)) from None
     client.serve_reader(_ReaderRecording(reader, client), STALL_S)
+    if client.failover is not None:  # a reader stays at its node until a read fails
+        client.failover.move_to(previous.address if previous else "")
     client.connect_deadline_s = max(0.0, reader.retry_until - time.monotonic())
     try:
         client.connector.open()

@@ -1,0 +1,82 @@
+"""Which node a client with one connection and several addresses uses.
+
+It stays at a node until that fails or the script asks for another. It never dials an address outside its host's list.
+"""
+
+import itertools
+from collections.abc import Callable, Iterator, Sequence
+from random import uniform
+from time import monotonic
+from typing import Any, Final
+
+import gevent
+
+from swarmproof.load.connections.node_choice import NodeChoice
+from swarmproof.load.connections.transport import Endpoint
+from swarmproof.protocols.host import format_address
+from swarmproof.protocols.host_forms import HostForm
+from swarmproof.records.recorder import recorder
+
+#: The range of the interval between two connections to a node that is up but does not serve, as during an election.
+#: It does not grow, because it adds to the measured recovery.
+_REVISIT_S: Final = (0.1, 0.2)
+
+
+class Failover:
+    """Belongs to one user. `on_connected` gets the address of each node that it connects to."""
+
+    __slots__ = ("_choice", "_dialled_s", "_user", "address", "nodes", "on_connected")
+
+    def __init__(self, user: Any, nodes: Sequence[tuple[str, int]], on_connected: Callable[[str], None]) -> None:
+        self._user = user
+        self.nodes = {format_address(*node): node for node in nodes}
+        self.on_connected = on_connected
+        #: The node of the next connection. It is chosen late, since users that never run must not take a turn.
+        self.address = ""
+        self._choice = NodeChoice(list(self.nodes))
+        self._dialled_s: dict[str, float] = {}
+
+    def next_endpoint(self, endpoint: Endpoint) -> Endpoint:
+        """Return `endpoint` with the address to dial now."""
+        if not self.address:
+            self.move_to(list(self.nodes)[_next_turn(self._user) % len(self.nodes)])
+            for address in self.nodes:  # the report also lists the nodes that get no request
+                recorder.evidence.load.classes[type(self._user).__name__].add_node(address)
+        self._dialled_s[self.address] = monotonic()
+        host, port = self.nodes[self.address]
+        return endpoint._replace(host=host, port=port)
+
+    def move_to(self, address: str) -> None:
+        """Use this node for the next connection, or the next one in turn if it is not in the list."""
+        if address in self.nodes:
+            self._choice.prefer(address)
+        self.address = self._choice.choose()
+
+    def leave(self, endpoint: Endpoint, hint: str = "") -> None:
+        """Move on from this node, unless that has already happened. `hint` is the address or URL of a better one."""
+        if endpoint.address == self.address:
+            hinted = _address_in(hint)
+            self.move_to("" if hinted == self.address else hinted)
+
+    def suggest(self, hint: str) -> None:
+        """Use the node with this address or URL next, if it is in the list."""
+        if (hinted := _address_in(hint)) in self.nodes:
+            self.move_to(hinted)
+
+    def wait_to_revisit(self) -> None:
+        """Wait if the next node was dialled a moment ago."""
+        dialled_s = self._dialled_s.get(self.address)
+        if dialled_s is not None and (wait_s := dialled_s + uniform(*_REVISIT_S) - monotonic()) > 0:
+            gevent.sleep(wait_s)
+
+
+def _address_in(hint: str) -> str:
+    form = HostForm.parse(hint.lower())
+    return str(form.nodes[0]) if form else ""
+
+
+def _next_turn(user: Any) -> int:
+    """Number the users of a class. Each class and each worker begins at another node."""
+    turns: dict[type, Iterator[int]] = vars(user.environment).setdefault("node_turns", {})
+    first = len(turns) + getattr(user.environment.runner, "worker_index", 0)
+    return next(turns.setdefault(type(user), itertools.count(first)))
