@@ -7,6 +7,7 @@ Running plans
 
 RPC servers
     JsonRpcUser, MsgpackRpcUser, SocketIOUser, GraphQLWebSocketUser
+    Answer         the push that completes a request, for `answer=`
     ServerError    the error that a server answered with; a `check` raises it for a reply that reports one
 
 Custom protocols
@@ -55,6 +56,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from swarmproof.judge import check_history
+    from swarmproof.load.calls.answers import Answer
     from swarmproof.load.feeds.errors import FeedUsedUp
     from swarmproof.load.feeds.feed import Feed
     from swarmproof.load.metrics import Metric, group
@@ -102,6 +104,7 @@ if TYPE_CHECKING:
     from swarmproof.workloads.resources.templates import Placeholder
 
 __all__ = [
+    "Answer",
     "AnswerResult",
     "CheckResult",
     "Endpoint",
@@ -191,6 +194,7 @@ _HOMES = {
     "MsgpackRpcUser": "users.rpc.msgpack_rpc",
     "SocketIOUser": "users.rpc.socket_io",
     "GraphQLWebSocketUser": "users.rpc.graphql",
+    "Answer": "load.calls.answers",
     "ServerError": "load.recording.failures",
     "ErrorReply": "protocols.calls.messages",
     "Push": "protocols.calls.messages",

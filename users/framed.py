@@ -25,6 +25,7 @@ from collections.abc import Collection, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
 from swarmproof.load import options
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client, first_difference
@@ -137,6 +138,7 @@ class FramedSession(CodecSession):
 class FramedClient(CallClient):
     """`self.client` of a `FramedUser`, with `request`, `send`, `listen` and `pushes`."""
 
+    has_streams = True
     ids = json_request_ids
 
     def __init__(self, user: "FramedUser", endpoint: Endpoint) -> None:
@@ -147,19 +149,36 @@ class FramedClient(CallClient):
         self._has_check = type(user).check is not FramedUser.check
 
     def request(
-        self, payload: Any, name: str = "request", *, expect: Any = ANY, allow_errors: Collection[int | str] = ()
+        self,
+        payload: Any,
+        name: str = "request",
+        *,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+        answer: Answer | None = None,
+        stream: bool = False,
     ) -> Any | None:
         """Send `payload` and return the reply's payload, or None if the request or the user's `check` failed.
 
         `name` is the request's name in the statistics. A failure is recorded, not raised, and kept in `last_failure`.
         `expect` and `allow_errors` are as for `JsonRpcUser`; `expect` replaces the default check for an echo.
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        With `stream`, replies after the first are pushes, which `replies` iterates over.
         """
+        if answer is not None or stream:
+            return self.perform_long(name, payload, answer, stream=stream, expect=expect, allow_errors=allow_errors)
         length = len(payload) if isinstance(payload, (bytes, str)) else 0
         reply = self._request(name, payload, length, expect, allow_errors)
         return None if reply is None else reply.payload
 
-    def send(self, payload: Any, name: str = "send") -> bool:
-        """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent."""
+    def send(self, payload: Any, name: str = "send", *, answer: Answer | None = None) -> Any:
+        """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent.
+
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        Its default name is then "request", which keeps it apart from mere sends.
+        """
+        if answer is not None:
+            return self.perform_long("request" if name == "send" else name, payload, answer, has_reply=False)
         return self.post(name, payload)
 
     def _session(self) -> Session:

@@ -12,7 +12,7 @@ response raises nothing either. Only in `on_connect` and in a ledger's reader do
 import copy
 from collections.abc import Callable, Collection
 from time import monotonic_ns
-from typing import Any, ClassVar, Final, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 import gevent
 
@@ -38,12 +38,16 @@ from swarmproof.load.recording.failures import (
     ServerError,
     ServerRefused,
     WrongNode,
+    allow_error,
 )
 from swarmproof.load.recording.requests import Recording
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.tracking.call_log import LISTENERS, CallLog, current_log
+
+if TYPE_CHECKING:
+    from swarmproof.load.calls.answers import LongExchange
 
 options.offer("receive_times")
 
@@ -89,14 +93,6 @@ _NOT_SENT: Final = Call()
 _BREAKER_OPEN: Final = "the circuit breaker is open"
 
 
-def _allow(failure: RequestFailure, codes: Collection[int | str] | int | str) -> bool:
-    """Mark an error that the script has declared a normal answer, and return whether it is one."""
-    if not isinstance(failure, ServerError):
-        return False
-    failure.is_allowed |= str(failure.code) in map(str, [codes] if isinstance(codes, int | str) else codes)
-    return failure.is_allowed
-
-
 class BaseClient:
     """The base of a user's `client`: it holds the timeouts, the request schedule and the recording.
 
@@ -125,7 +121,7 @@ class BaseClient:
         self.recording = Recording.of_user(user, self.request_type, endpoint.address)
         self.failover = Failover(user, endpoint.nodes, self.recording.use_node) if endpoint.nodes else None
         self._call = Call()
-        self._engines_id: Any = None  # while a reply to a request of the engine is checked: the id of that
+        self._engines_id: Any = None  # the id of the request whose reply is being checked, if it is not in `_call`
 
     def _connection_to(self, endpoint: Endpoint, new_session: Callable[[], Session] | None = None) -> Connection:
         connection = self.connection_class(
@@ -177,7 +173,7 @@ class Client(BaseClient):
     """A client with one connection. Subclasses set `request_type`, and define `_session`, `_encode`, `_check`."""
 
     # Every request uses these, and a lane is a copy, whose other attributes are slower.
-    __slots__ = ("_call", "connection", "last_failure", "pace", "recording")
+    __slots__ = ("_call", "connection", "last_failure", "last_sent_ns", "pace", "recording")
 
     #: Whether it waits before it replaces a connection that ended without a reply, or with an unreadable one.
     paces_reconnects: ClassVar[bool] = False
@@ -189,6 +185,8 @@ class Client(BaseClient):
         self._has_on_push = defines(user.__class__, "on_push")
         #: Why the latest request returned no result, or None if it did.
         self.last_failure: RequestFailure | None = None
+        #: When the latest request was sent that did not use `_call`.
+        self.last_sent_ns = 0
 
     def connect(self) -> None:
         """Connect now instead of with the first request. A failure is recorded, not raised."""
@@ -220,6 +218,11 @@ class Client(BaseClient):
     def has_setup(self) -> bool:
         """Whether a new connection needs `set_up`."""
         return self.connector.has_on_connect
+
+    @property
+    def has_open_requests(self) -> bool:
+        """Whether a request of any lane is waiting on the connection."""
+        return bool(self.connection.in_flight)
 
     def set_up(self) -> None:
         """Prepare a new connection. Requests that fail here raise."""
@@ -255,15 +258,16 @@ class Client(BaseClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         observer: CallLog | None = None,  # CPython speeds up calls only of functions without keyword-only parameters
+        exchange: "LongExchange | None" = None,
     ) -> Any | None:
         """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
 
         `name` is the request's name in the statistics, and `length` its response size there, in bytes. The client
         connects if necessary. If the server answers that it is busy, the request is retried up to five times.
-        `observer` is set only by this method itself.
+        `observer` is set only by this method itself. `exchange` replaces the wait for one reply.
         """
         if LISTENERS and observer is None and (found := current_log()) is not None:
-            return found.stating(self._request, name, request, length, expect, allow_errors, observer=found)
+            return found.stating(self._request, name, request, length, expect, allow_errors, found, exchange)
         pace, connection, recording = self.pace, self.connection, self.recording
         if not connection.is_ready and self._is_direct(has_reply=True):
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
@@ -279,20 +283,25 @@ class Client(BaseClient):
                 if not connection.is_ready:
                     self._open_for(name, request)
                 request_id, data, expected = self._encode(connection.next_id(), request)
-                call = self._call
-                if call.greenlet is not None:  # a greenlet that the script has spawned is using it
+                if exchange is not None:
                     call = Call()
-                call.call_ns = call.return_ns = 0
-                reply = connection.exchange(request_id, data, call)
-                self._call = call
-                if expect is ANY:
-                    failure = self._check(name, reply, expected)
+                    call.request_id = request_id
+                    reply, failure = exchange.run(name, data, call, expected, expect)
                 else:
-                    failure = self._check_result(name, reply, expected, expect)
+                    call = self._call
+                    if call.greenlet is not None:  # a greenlet that the script has spawned is using it
+                        call = Call()
+                    call.call_ns = call.return_ns = 0
+                    reply = connection.exchange(request_id, data, call)
+                    self._call = call
+                    if expect is ANY:
+                        failure = self._check(name, reply, expected)
+                    else:
+                        failure = self._check_result(name, reply, expected, expect)
                 if failure is not None and self._is_redirected(failure, call.call_ns, first_call_ns):
                     first_call_ns, call, reply = first_call_ns or call.call_ns, _NOT_SENT, None
                     continue
-                if failure is None or _allow(failure, allow_errors):
+                if failure is None or allow_error(failure, allow_errors):
                     call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
                     pace.returned(return_ns)
                     recording.succeeded(name, intended_ns, call_ns, return_ns, length, reply)
@@ -351,7 +360,7 @@ class Client(BaseClient):
             self.recording.interrupted(name, intended_ns, call, error)
             self.connector.note_interruption(error, call.call_ns)
             raise error
-        if _allow(error, allow_errors):
+        if allow_error(error, allow_errors):
             self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, response=call.reply)
         else:
             self.recording.failed(name, intended_ns, call.call_ns, return_ns, error)
@@ -398,7 +407,7 @@ class Client(BaseClient):
         recording.goes_one_way(name, return_ns)
         recording.succeeded(name, intended_ns, call_ns, return_ns)
         if not self.connector.is_in_push:
-            self.last_failure = None
+            self.last_failure, self.last_sent_ns = None, call_ns
         return True
 
     def _is_direct(self, *, has_reply: bool) -> bool:
@@ -432,6 +441,14 @@ class Client(BaseClient):
         self._engines_id = request_id
         try:
             return self._check(name, reply, expected)
+        finally:
+            self._engines_id = None
+
+    def check_reply_to(self, request_id: Any, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        """Call the `_check_result` hook, and attribute its violations to `request_id`."""
+        self._engines_id = request_id
+        try:
+            return self._check_result(name, reply, sent, expect)
         finally:
             self._engines_id = None
 

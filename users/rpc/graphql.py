@@ -5,6 +5,7 @@ from collections.abc import Collection
 from functools import partial
 from typing import Any, Final
 
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.pushes import Pushes
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
@@ -73,18 +74,22 @@ class GraphQLClient(RpcClient):
         allow_errors: Collection[int | str] = (),
         name: str | None = None,
         operation_name: str | None = None,
+        answer: Answer | None = None,
     ) -> Any:
         """Run a query or a mutation and return its `data`. After a failure it returns None.
 
         A result with `errors` is a failure with their `extensions.code`, and `last_failure.data` has all of it.
         `name` replaces the name of the operation, or of its first field, in the statistics. `operation_name` selects
-        one of several operations. `expect` and `allow_errors` are as for `JsonRpcUser`.
+        one of several operations. `expect`, `allow_errors` and `answer` are as for `JsonRpcUser`.
         """
         operation = operation_of(query, operation_name)
         if operation.kind == "subscription":
             raise ValueError(f"{operation.name} is a subscription; use client.subscribe()")
         name = name or operation.name
-        reply = self._request(name, Request(query, variables, operation_name, name), 0, expect, allow_errors)
+        request = Request(query, variables, operation_name, name)
+        if answer is not None:
+            return self.perform_long(name, request, answer, expect=expect, allow_errors=allow_errors)
+        reply = self._request(name, request, 0, expect, allow_errors)
         return None if reply is None else reply.payload
 
     query = mutate = call

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from orjson import dumps, loads
 
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.connections.batched import BatchedConnection
 from swarmproof.load.connections.connection import RECV_BYTES
 from swarmproof.load.connections.opening import loss
@@ -84,12 +85,16 @@ class FastPathClient(MethodClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         name: str | None = None,
+        answer: Answer | None = None,
+        stream: bool = False,
     ) -> Any:
         connection: Any = self.connection
         call, text = self._call, None
         is_usual = self.has_fast_path and connection.is_ready and call.greenlet is None
         if (
             is_usual
+            and answer is None
+            and not stream
             and connection.session.is_plain
             and (not LISTENERS or skips(request_key(self.request_type, name or method)))
         ):
@@ -102,7 +107,9 @@ class FastPathClient(MethodClient):
             except TypeError:
                 pass
         if text is None:
-            return MethodClient.call(self, method, params, expect=expect, allow_errors=allow_errors, name=name)
+            return MethodClient.call(
+                self, method, params, expect=expect, allow_errors=allow_errors, name=name, answer=answer, stream=stream
+            )
         if name is None:
             name = method
         pace = self.pace
@@ -129,7 +136,7 @@ class FastPathClient(MethodClient):
             return None
         return_ns = call.return_ns
         pace.returned(return_ns)
-        self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, length=0, response=reply)
+        self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, 0, reply)
         self.last_failure = None
         return reply[1]
 

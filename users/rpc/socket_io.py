@@ -7,6 +7,7 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.expectations import ANY
@@ -69,19 +70,37 @@ class SocketIOClient(RpcClient):
         allow_errors: Collection[int | str] = (),
         name: str | None = None,
         namespace: str | None = None,
+        answer: Answer | None = None,
     ) -> Any:
         """Emit an event and return its acknowledgement. After a failure it returns None, and `last_failure` says why.
 
-        Arguments may contain bytes. `expect`, `allow_errors` and `name` are as for `JsonRpcUser`.
+        Arguments may contain bytes. `expect`, `allow_errors`, `name` and `answer` are as for `JsonRpcUser`.
         """
         namespace = namespace or self.user.namespace
         name = name or event_name(event, namespace, self.user.namespace)
+        if answer is not None:
+            return self.perform_long(
+                name, (event, list(arguments), namespace, True), answer, expect=expect, allow_errors=allow_errors
+            )
         reply = self._request(name, (event, list(arguments), namespace, True), 0, expect, allow_errors)
         return None if reply is None else reply.payload
 
-    def emit(self, event: str, *arguments: Any, name: str | None = None, namespace: str | None = None) -> bool:
-        """Emit an event that gets no acknowledgement. Returns whether it could be sent."""
+    def emit(
+        self,
+        event: str,
+        *arguments: Any,
+        name: str | None = None,
+        namespace: str | None = None,
+        answer: Answer | None = None,
+    ) -> Any:
+        """Emit an event that gets no acknowledgement. Returns whether it could be sent.
+
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        """
         namespace = namespace or self.user.namespace
+        if answer is not None:
+            name = name or event_name(event, namespace, self.user.namespace)
+            return self.perform_long(name, (event, list(arguments), namespace, False), answer, has_reply=False)
         name = name or f"emit {event_name(event, namespace, self.user.namespace)}"
         return self.post(name, (event, list(arguments), namespace, False))
 

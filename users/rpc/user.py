@@ -6,6 +6,7 @@ from typing import Any, ClassVar, Final
 from swarmproof.core.redaction.messages import secrets_in_headers
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load import options
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient, age_by
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import BaseClient, hurries
@@ -70,6 +71,8 @@ class RpcClient(CallClient):
 class MethodClient(RpcClient):
     """`self.client` of a protocol with methods and params, with `call`, `notify`, `listen` and `pushes`."""
 
+    has_streams = True
+
     def call(
         self,
         method: str,
@@ -78,17 +81,30 @@ class MethodClient(RpcClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         name: str | None = None,
+        answer: Answer | None = None,
+        stream: bool = False,
     ) -> Any:
         """Call a method and return its result. After a failure it returns None, and `last_failure` says why.
 
         `expect` is the right result, a type, a dict of paths and values, or a function that checks the result.
         Errors with a code in `allow_errors` do not count as failures. `name` replaces the method in the statistics.
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        With `stream`, replies after the first are pushes, which `replies` iterates over.
         """
+        if answer is not None or stream:
+            return self.perform_long(
+                name or method, (method, params, True), answer, stream=stream, expect=expect, allow_errors=allow_errors
+            )
         reply = self._request(name or method, (method, params, True), 0, expect, allow_errors)
         return None if reply is None else reply.payload
 
-    def notify(self, method: str, params: Any = None, *, name: str | None = None) -> bool:
-        """Send a notification, which gets no reply. Returns whether it could be sent."""
+    def notify(self, method: str, params: Any = None, *, name: str | None = None, answer: Answer | None = None) -> Any:
+        """Send a notification, which gets no reply. Returns whether it could be sent.
+
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        """
+        if answer is not None:
+            return self.perform_long(name or method, (method, params, False), answer, has_reply=False)
         return self.post(name or f"notify {method}", (method, params, False))
 
 

@@ -27,6 +27,7 @@ from gevent import getcurrent
 from gevent.event import Event
 
 from swarmproof.load import options
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient, age_by
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client
@@ -123,6 +124,7 @@ class MessagesSession(WebSocketSession):
 class WebSocketMessagesClient(CallClient):
     """`self.client` of a `WebSocketMessagesUser`, with `request`, `send`, `listen` and `pushes`."""
 
+    has_streams = True
     request_type = "websocket"
     ids = json_request_ids
 
@@ -134,22 +136,39 @@ class WebSocketMessagesClient(CallClient):
         self._with_results = _WITH_RESULTS.setdefault(user.environment, set())
 
     def request(
-        self, message: Any, name: str = "request", *, expect: Any = ANY, allow_errors: Collection[int | str] = ()
-    ) -> str | bytes | None:
+        self,
+        message: Any,
+        name: str = "request",
+        *,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+        answer: Answer | None = None,
+        stream: bool = False,
+    ) -> Any:
         """Send `message` through the user's `encode` and return the reply, or None after recording a failure.
 
         The reply is a str for a text message and bytes for a binary one. A JSON-RPC error is a failure, but is
         returned too unless `check` rejects it. `name` is the request's name in the statistics. `expect` and
         `allow_errors` are as for `JsonRpcUser`.
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        With `stream`, replies after the first are pushes, which `replies` iterates over.
         """
+        if answer is not None or stream:
+            return self.perform_long(name, message, answer, stream=stream, expect=expect, allow_errors=allow_errors)
         reply = self._request(name, message, 0, expect, allow_errors)
         if reply is None:
             return self.last_failure.reply if isinstance(self.last_failure, _ErrorObject) else None
         payload: str | bytes = reply.payload
         return payload
 
-    def send(self, message: Any, name: str = "send") -> bool:
-        """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent."""
+    def send(self, message: Any, name: str = "send", *, answer: Answer | None = None) -> Any:
+        """Send a message that gets no reply, and record it as `name`. Returns whether it could be sent.
+
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        Its default name is then "request", which keeps it apart from mere sends.
+        """
+        if answer is not None:
+            return self.perform_long("request" if name == "send" else name, message, answer, has_reply=False)
         return self.post(name, message)
 
     @property
@@ -173,6 +192,8 @@ class WebSocketMessagesClient(CallClient):
         return request_id, session.frame(self.user.encode(request_id, request)), request
 
     def _check_result(self, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        if type(reply) is ErrorReply:  # a pushed answer
+            return ServerError.of(reply)
         if (error := error_object_in(reply.payload)) is not None:
             return self._check_error(name, sent, reply.payload, error)
         if name not in self._with_results and len(self._with_results) < _MAX_NAMES:
@@ -194,7 +215,12 @@ class WebSocketMessagesClient(CallClient):
             recorder.evidence.observe(ACCEPTED_ERRORS, operation, f"check accepted {failure} as the reply to {name}")
         return failure
 
+    def as_push(self, name: str, reply: Any) -> Push:
+        return Push(name, reply.payload, stream=reply.request_id, error=error_object_in(reply.payload))
+
     def row_of(self, push: Push) -> str:
+        if push.stream is not None:
+            return super().row_of(push)
         if push.error is None:
             push.name = self.user.name_of(push.payload)
         return push.name

@@ -9,6 +9,7 @@ from collections.abc import Collection
 from typing import Any, ClassVar, Final, NamedTuple, cast
 
 from swarmproof.load import options
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.calls.silence import SilenceHint
@@ -59,6 +60,7 @@ class WebSocketRpcClient(CallClient):
     """`self.client` of a `WebSocketRpcUser`. Each call checks its reply, and returns None after recording a failure."""
 
     request_type = "rpc"
+    has_streams = True
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         self.dialect: Dialect = options.value(user.environment.parsed_options, "dialect")
@@ -76,14 +78,27 @@ class WebSocketRpcClient(CallClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         name: str | None = None,
+        answer: Answer | None = None,
+        stream: bool = False,
     ) -> Any:
         """Call a method and return its result. After a failure it returns None, and `last_failure` says why.
 
         `expect` is the right result, a type, a dict of paths and values, or a function that checks the result.
         Errors with a code in `allow_errors` do not count as failures. `name` replaces the method in the statistics.
+        With `answer`, the request lasts until that push comes, and returns its payload.
+        With `stream`, replies after the first are pushes, which `replies` iterates over.
         """
-        answer = self._request(name or method, _SlowCall(method, params), 0, expect, allow_errors)
-        return None if answer is None else answer.reply.result
+        if answer is not None or stream:
+            return self.perform_long(
+                name or method,
+                _SlowCall(method, params),
+                answer,
+                stream=stream,
+                expect=expect,
+                allow_errors=allow_errors,
+            )
+        received = self._request(name or method, _SlowCall(method, params), 0, expect, allow_errors)
+        return None if received is None else received.reply.result
 
     def echo(self, params: dict[str, Any]) -> Any | None:
         """Call `echo` and check that `params` come back. Returns the result, or None on failure."""
@@ -117,6 +132,13 @@ class WebSocketRpcClient(CallClient):
         Any result is accepted, unless a subclass overrides this method or `is_right`.
         """
         return self._request(name, (name, request) if self._is_customized else _Call(name, request), length)
+
+    def as_push(self, name: str, reply: Any) -> Push:
+        if self._check_shape(name, reply) is not None:
+            return super().as_push(name, ErrorReply(reply.request_id, SHAPE))
+        if reply.reply.error is not None:
+            return super().as_push(name, error_reply(reply.request_id, reply.reply.error))
+        return Push(name, reply.reply.result, stream=reply.request_id)
 
     def handle_push(self, row: str, push: Push) -> RequestFailure | None:
         """Without `on_push`, only the JSON-RPC dialect answers the server's requests."""

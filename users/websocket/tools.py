@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.load import options
+from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client
@@ -22,7 +23,7 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.recording.servers_words import servers_words
-from swarmproof.protocols.calls.messages import ErrorReply, Reply, as_bytes
+from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.tool_call import (
     MAX_CALL_BYTES,
@@ -77,15 +78,19 @@ class WebSocketToolsClient(CallClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         name: str | None = None,
-    ) -> list[Any] | None:
+        answer: Answer | None = None,
+    ) -> Any:
         """Call a tool and return its `outputs`. After a failure it returns None, and `last_failure` says why.
 
         `expect` is the text of the outputs, their list, a dict of paths and values, or a function that checks the list.
         Errors with a code in `allow_errors` do not count as failures. `name` replaces the tool in the statistics.
+        With `answer`, the request lasts until that push comes, and returns its payload.
         """
         request = tool, {} if arguments is None else arguments, ANY
-        answer = self._request(name or tool, request, 0, expect, allow_errors)
-        return None if answer is None else answer.result.outputs
+        if answer is not None:
+            return self.perform_long(name or tool, request, answer, expect=expect, allow_errors=allow_errors)
+        received = self._request(name or tool, request, 0, expect, allow_errors)
+        return None if received is None else received.result.outputs
 
     def echo(self, text: str) -> str | None:
         """Call the tool `echo` and check that `text` comes back. Returns it, or None on failure."""
@@ -145,8 +150,8 @@ class WebSocketToolsClient(CallClient):
         return wire_id, session.frame(encode_call(wire_id, tool, arguments)), wanted
 
     def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
-        if isinstance(answer, ErrorReply):
-            return ServerError.of(answer)
+        if isinstance(answer, (ErrorReply, Reply)):
+            return super()._check_result(name, answer, sent, expect)
         result = answer.result
         if not isinstance(result, CallResult | Refused):
             return self._malformed(name, answer.fault or RemoteProtocolError(OUT_OF_TURN), answer.text)
@@ -155,6 +160,9 @@ class WebSocketToolsClient(CallClient):
         outputs = answer.result.outputs
         compared = _text_of(outputs) if expect is str or isinstance(expect, str) else outputs
         return super()._check_result(name, Reply(answer.request_id, compared), sent, expect)
+
+    def as_push(self, name: str, reply: Any) -> Push:
+        return Push(name, reply.result.outputs, stream=reply.request_id)
 
     def _malformed(self, name: str, fault: RemoteProtocolError, text: str | bytes) -> RequestFailure:
         return self._violation(SHAPE, name, b"", as_bytes(text), str(fault), text=f"{SHAPE}: {fault.reason}")

@@ -1,16 +1,18 @@
 """The client of any protocol whose messages are those of `swarmproof.protocols.calls.messages`."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import cached_property
 from time import monotonic_ns
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, Self
 
 from gevent.event import Event
 
+from swarmproof.load.calls.answers import Answer, LongExchange
 from swarmproof.load.calls.connection_counts import note_expected_pushes
 from swarmproof.load.calls.pushes import Inbox, Pushes
 from swarmproof.load.client import Client
+from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.check_answers import error_in
@@ -33,18 +35,37 @@ from swarmproof.targets.stores.store import NotDone
 READER_MESSAGE_BYTES: Final = 512 << 20
 
 
+class _StreamCall(NamedTuple):
+    """A request with `stream=True`. `request_id` is None if it failed."""
+
+    name: str
+    request_id: Any
+    session: Any
+    sent_ns: int
+
+
 class CallClient(Client):
     """Subclasses define `_session` and `_encode`, and methods for scripts on top of `_request` and `post`."""
 
     paces_reconnects = True
+    #: Whether its calls take `stream=True`.
+    has_streams = False
+    _stream_call: _StreamCall | None = None
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         allow_long_integers()
+        self.recording.has_streams = self.has_streams
         self.inbox = Inbox(self)
         self.connection.on_push = self.inbox.deliver
         #: Whether the user's `check(sent, received)` examines each reply.
         self._has_check = False
+
+    def for_lane(self, user: Any) -> Self:
+        lane = super().for_lane(user)
+        lane.last_sent_ns = self.latest_request_ns
+        self.inbox.lanes.append(lane)
+        return lane
 
     # -- for scripts ---------------------------------------------------------------------------------------------
 
@@ -59,11 +80,27 @@ class CallClient(Client):
     def pushes(self, name: str | None = None, *, timeout: float | None = None) -> Pushes:
         """Connect if necessary, and return an iterator over the payloads of the pushes with this name, or of all.
 
-        It begins with those that arrived during the latest request, and ends after `timeout` seconds. If the
-        connection is lost, it ends and records a failure.
+        It begins with the unread ones that arrived since the latest request was sent, and ends after `timeout` seconds.
+        If the connection is lost, or pushes had to be dropped, it ends and records a failure.
         """
         is_open = self._open_to_listen()
-        return self._iterate(Pushes(self, name, timeout), is_open=is_open)
+        pushes = Pushes(self, name, timeout)
+        if is_open:
+            self.inbox.catch_up(pushes)
+        return self._iterate(pushes, is_open=is_open)
+
+    def replies(self, *, timeout: float | None = None) -> Pushes:
+        """Return an iterator over the further results of the latest request, which must have had `stream=True`.
+
+        It ends as that of `pushes` does, and is empty if the request failed.
+        """
+        call = self._stream_call
+        if call is None or call.sent_ns != self.latest_request_ns:
+            raise RuntimeError("client.replies() must follow a request with stream=True, before any other request")
+        pushes = Pushes(self, None, timeout, call.request_id, call.session)
+        if call.request_id is not None:
+            self.inbox.catch_up(pushes, call.name)
+        return self._iterate(pushes, is_open=call.request_id is not None)
 
     def _iterate(self, pushes: Pushes, *, is_open: bool) -> Pushes:
         note_expected_pushes(self.user)
@@ -89,6 +126,31 @@ class CallClient(Client):
         return True
 
     # -- replies -------------------------------------------------------------------------------------------------
+
+    def perform_long(
+        self,
+        name: str,
+        request: Any,
+        answer: Answer | None,
+        *,
+        stream: bool = False,
+        has_reply: bool = True,
+        expect: Any = ANY,
+        allow_errors: Collection[int | str] = (),
+    ) -> Any:
+        """Make a request with `answer=` or `stream=True`. Returns its result, or None after recording a failure."""
+        exchange = LongExchange(self, answer, is_stream=stream, has_reply=has_reply)
+        reply = self._request(name, request, 0, expect, allow_errors, None, exchange)
+        if stream:
+            request_id = None if reply is None else reply.request_id
+            self._stream_call = _StreamCall(name, request_id, exchange.session, self.latest_request_ns)
+        return None if reply is None else reply.payload
+
+    def as_push(self, name: str, reply: Any) -> Push:
+        """Return a reply as a push of its request's stream, with the payload that a script would get."""
+        if isinstance(reply, ErrorReply):
+            return Push(name, stream=reply.request_id, error=reply)
+        return Push(name, reply.payload, stream=reply.request_id)
 
     def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:
         return self._check_result(name, reply, expected, ANY)
@@ -145,6 +207,11 @@ class CallClient(Client):
         """Pushes say nothing about requests, so the circuit breaker does not see them."""
         return self.recording.in_role(Role.PUSH)
 
+    @property
+    def latest_request_ns(self) -> int:
+        """When this lane sent its latest request. Those of `on_push` and of a finished `on_connect` do not count."""
+        return max(self._call.call_ns, self.last_sent_ns)
+
     def row_of(self, push: Push) -> str:
         """Return the name of a push in the statistics, which must differ from those of requests."""
         return f"push {push.name}"
@@ -180,9 +247,24 @@ class CallClient(Client):
 
     # -- the connection ------------------------------------------------------------------------------------------
 
+    @property
+    def has_open_requests(self) -> bool:
+        return bool(self.inbox.exchanges) or super().has_open_requests
+
     def set_up(self) -> None:
-        super().set_up()
-        self.inbox.note_setup_end()
+        before_ns = self.latest_request_ns
+        # The callback runs when `on_connect` first waits, which may be for something that `on_push` does.
+        release = self.connection.event_loop.run_callback(self.inbox.release_greetings)
+        try:
+            super().set_up()
+        finally:
+            release.stop()
+            self._call, self.last_sent_ns = Call(), before_ns
+        self.inbox.release_greetings()
+
+    def close(self) -> None:
+        super().close()
+        self.last_sent_ns = monotonic_ns()  # the script does not want this connection's pushes on the next one
 
     def serve_reader(self, recording: Recording, timeout_s: float) -> None:
         """Take this client out of the load: its failures raise, and only `recording` hears of its requests."""

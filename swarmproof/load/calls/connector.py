@@ -166,9 +166,13 @@ class Connector:
         """Close the connection after its requests have ended, whose outcomes would otherwise be unknown."""
         connection = self._client.connection
         deadline_ns = monotonic_ns() + connection.timeout_ns
-        while connection.is_open and (connection.in_flight or connection.unsent) and monotonic_ns() < deadline_ns:
+        while (
+            connection.is_open
+            and (self._client.has_open_requests or connection.unsent)
+            and monotonic_ns() < deadline_ns
+        ):
             gevent.sleep(_DRAIN_POLL_S)
-        if connection.is_open and connection.in_flight:
+        if connection.is_open and self._client.has_open_requests:
             connection.drop()
         connection.close(0)
 

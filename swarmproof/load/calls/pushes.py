@@ -1,7 +1,6 @@
 """Messages that answer no request: each is recorded, shown to `on_push`, and kept for the iterators that want it."""
 
 import weakref
-from collections import deque
 from collections.abc import Callable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, Self
@@ -9,47 +8,30 @@ from typing import TYPE_CHECKING, Any, Final, Self
 import gevent
 from gevent.event import Event
 
+from swarmproof.load.calls.backlogs import Arrival, Backlog, UnreadPushes
 from swarmproof.load.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
 from swarmproof.protocols.calls.messages import Push, StreamEnd
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
+    from swarmproof.load.calls.answers import LongExchange
     from swarmproof.load.calls.client import CallClient
 
 #: Of pushes that a script has yet to take. One reader may hold far more than each of thousands of users.
 MAX_WAITING_BYTES: Final = 4 << 20
 MAX_READER_WAITING_BYTES: Final = 256 << 20
-#: What Python needs for the smallest one.
-_OVERHEAD_BYTES: Final = 256
+#: Shared by the users of a process whose class has never asked for pushes. Most of them never will.
+MAX_UNWANTED_BYTES: Final = 32 << 20
 #: A connection is flooded if at least so much stays unread in its socket for so long. A replay ends sooner.
 FLOOD_BYTES: Final = 16_384
 FLOOD_NS: Final = 2_000_000_000
 
+_INBOXES: Final["weakref.WeakSet[Inbox]"] = weakref.WeakSet()
+_CLASSES_THAT_ITERATE: Final[weakref.WeakSet[type]] = weakref.WeakSet()
+
 
 class PushFlood(RequestFailure):
     """The server pushes more than the client or the script can take."""
-
-
-class _Backlog:
-    """A bounded queue of pushes with their sizes. It takes nothing after an overflow, so it never hides a gap."""
-
-    __slots__ = ("_free_bytes", "has_overflowed", "pushes")
-
-    def __init__(self, limit_bytes: int) -> None:
-        self.pushes: deque[tuple[Push, int]] = deque()
-        self.has_overflowed = False
-        self._free_bytes = limit_bytes
-
-    def add(self, push: Push, size_bytes: int) -> None:
-        self.has_overflowed |= self._free_bytes <= 0
-        if not self.has_overflowed:
-            self._free_bytes -= size_bytes + _OVERHEAD_BYTES
-            self.pushes.append((push, size_bytes))
-
-    def pop(self) -> Push:
-        push, size_bytes = self.pushes.popleft()
-        self._free_bytes += size_bytes + _OVERHEAD_BYTES
-        return push
 
 
 class Pushes:
@@ -58,11 +40,13 @@ class Pushes:
     #: Called by `close`, to end the subscription.
     on_close: Callable[[], None] | None = None
 
-    def __init__(self, client: "CallClient", name: str | None, timeout_s: float | None, stream: Any = None) -> None:
+    def __init__(
+        self, client: "CallClient", name: str | None, timeout_s: float | None, stream: Any = None, session: Any = None
+    ) -> None:
         self._client, self._name, self._stream = client, name, stream
         self._deadline_ns = None if timeout_s is None else monotonic_ns() + int(timeout_s * 1e9)
-        self._session = getattr(client.connection, "session", None)
-        self._backlog = _Backlog(client.inbox.limit_bytes)
+        self._session = session or getattr(client.connection, "session", None)
+        self._backlog = Backlog(client.inbox.limit_bytes)
         self._arrived = Event()
         self._is_closed = self._was_read = False
 
@@ -83,8 +67,10 @@ class Pushes:
         self._was_read = True
         while not self._is_closed:
             left_s = None if self._deadline_ns is None else (self._deadline_ns - monotonic_ns()) / 1e9
-            if backlog.pushes:
-                push = backlog.pop()
+            if backlog.arrivals:
+                arrival = backlog.pop()
+                client.inbox.unread.discard(arrival)
+                push = arrival.push
                 if push.error is None and not isinstance(push, StreamEnd):
                     return push.payload
                 self._is_closed = isinstance(push, StreamEnd) and self._stream is not None
@@ -113,7 +99,7 @@ class Pushes:
         """Stop collecting messages."""
         if not self._is_closed:
             self._is_closed = True
-            self._backlog.pushes.clear()
+            self._backlog.arrivals.clear()
             if self.on_close is not None:
                 self.on_close()
 
@@ -121,30 +107,29 @@ class Pushes:
     def _is_overdue(self) -> bool:
         return self._deadline_ns is not None and monotonic_ns() > self._deadline_ns
 
-    def _offer(self, push: Push, size_bytes: int) -> bool:
-        """Keep a push if it is wanted, and return whether it was."""
-        if self._is_closed or self._name not in (None, push.name) or self._stream not in (None, push.stream):
-            return False
-        if self._session is not self._client.connection.session:
-            return False
-        self._backlog.add(push, size_bytes)
-        self._arrived.set()
-        return True
+    def _offer(self, arrival: Arrival) -> None:
+        if not self._is_closed and arrival.belongs_to(self._name, self._stream):
+            self._backlog.add(arrival)
+            self._arrived.set()
 
 
 class Inbox:
-    """The pushes of one user. Its methods run in the event loop, except `attach`."""
+    """The pushes of one user. Its methods never wait, since most run in the event loop."""
 
     __slots__ = (
+        "__weakref__",
         "_behind_since_ns",
         "_client",
-        "_early",
-        "_early_id",
+        "_greetings",
         "_iterators",
         "_previous_ns",
         "_session",
         "_setup_streams",
+        "_trimmed_at_id",
         "_unchecked_bytes",
+        "exchanges",
+        "lanes",
+        "unread",
     )
 
     def __init__(self, client: "CallClient") -> None:
@@ -153,66 +138,96 @@ class Inbox:
         self._iterators: list[weakref.ref[Pushes]] = []
         #: The subscriptions of `on_connect`. The server may reject one after that has returned.
         self._setup_streams: tuple[Any, ...] = ()
-        #: What came before the script could ask for it: during `on_connect`, or during the request `_early_id`.
-        self._early: _Backlog | None = None
-        self._early_id = 0
-        self._previous_ns = self._behind_since_ns = self._unchecked_bytes = 0
+        #: What arrives before `on_connect` has begun, which may set attributes for `on_push`. None afterwards.
+        self._greetings: Backlog | None = None
+        self._previous_ns = self._behind_since_ns = self._unchecked_bytes = self._trimmed_at_id = 0
+        #: The requests that wait for a push, oldest first.
+        self.exchanges: list[LongExchange] = []
+        self.lanes = [client]
+        self.unread = UnreadPushes()
+        _INBOXES.add(self)
 
     @property
     def limit_bytes(self) -> int:
         return MAX_READER_WAITING_BYTES if self._client.connector.is_reader else MAX_WAITING_BYTES
 
+    def catch_up(self, iterator: Pushes, stream_name: str | None = None) -> None:
+        """Give a new iterator the unread pushes since its lane's latest request, or the news that some are lost."""
+        lane = iterator._client
+        _CLASSES_THAT_ITERATE.add(type(self._client.user))
+        since_ns = lane.connection.opened_ns if lane.connector.is_direct else lane.latest_request_ns
+        iterator._backlog.has_overflowed = self.unread.take_loss(stream_name or iterator._name, since_ns)
+        for arrival in self.unread.arrivals:
+            if arrival.at_ns >= since_ns:
+                iterator._offer(arrival)
+
     def attach(self, iterator: Pushes) -> None:
-        """Give an iterator the early pushes that it wants, and later ones for as long as the script holds it."""
+        """Give an iterator the pushes that arrive for as long as the script holds it."""
         self._iterators = [known for known in self._iterators if known() is not None]
         self._iterators.append(weakref.ref(iterator))
-        self._forget_old()
+        self._follow_session()
         if iterator._stream is not None and self._client.connector.preparing is not None:
             self._setup_streams += (iterator._stream,)
-        if (early := self._early) is not None and iterator._stream is None:
-            self._early = _Backlog(self.limit_bytes)
-            for push, size_bytes in early.pushes:
-                if not iterator._offer(push, size_bytes):
-                    self._early.add(push, size_bytes)
-            iterator._backlog.has_overflowed = self._early.has_overflowed = early.has_overflowed
-
-    def note_setup_end(self) -> None:
-        """What came during `on_connect` is kept until the next request."""
-        self._early_id = self._client.connection.last_id
 
     def deliver(self, push: Push, size_bytes: int, is_during_request: bool) -> None:
         """Take one push of about this size."""
-        connector = self._client.connector
-        self._forget_old()
+        self._follow_session()
+        arrival = Arrival(push, size_bytes, monotonic_ns())
+        if self._greetings is not None:
+            self._greetings.add(arrival)
+            if not self._greetings.has_overflowed:
+                return
+            self.release_greetings()
+        self._distribute(arrival, is_during_request)
+
+    def release_greetings(self) -> None:
+        """Handle the pushes that came before `on_connect` began, and later ones as they arrive."""
+        self._follow_session()
+        greetings, self._greetings = self._greetings, None
+        if greetings is not None and greetings.arrivals:
+            for arrival in greetings.arrivals:
+                self._distribute(arrival, False)
+            connection = self._client.connection
+            if connection.is_open and (responses := connection.session.output()):
+                connection.send(responses)
+
+    def _distribute(self, arrival: Arrival, is_during_request: bool) -> None:
+        connector, push, size_bytes = self._client.connector, arrival.push, arrival.size_bytes
         if type(push) is not StreamEnd or push.error is not None:
-            self._record(push, size_bytes)
-        is_taken = False
+            self._record(push, size_bytes, arrival.at_ns)
+        for exchange in self.exchanges:
+            exchange.offer(arrival)
         for known in self._iterators:
-            if (iterator := known()) is not None and not iterator._is_overdue:
-                is_taken |= iterator._offer(push, size_bytes)
-        if not is_taken and (is_during_request or connector.is_reader or not connector.is_prepared):
-            if self._early is None:
-                self._early, self._early_id = _Backlog(self.limit_bytes), self._client.connection.last_id
-            self._early.add(push, size_bytes)
+            if (iterator := known()) is not None and iterator._session is self._session and not iterator._is_overdue:
+                iterator._offer(arrival)
+        self._keep(arrival, is_during_request)
         if push.error is not None and type(push) is StreamEnd and push.stream in self._setup_streams:
             self._client.connection.lose(SetupFailed(ServerError.of(push.error), "a subscription of on_connect"))
         self._unchecked_bytes += size_bytes
         if self._unchecked_bytes >= FLOOD_BYTES // 2 and not connector.is_reader:
             self._check_for_flood()
 
-    def _forget_old(self) -> None:
+    def _keep(self, arrival: Arrival, is_during_request: bool) -> None:
+        client, limit_bytes = self._client, self.limit_bytes
+        if client.connector.is_prepared and not client.connector.is_reader:
+            if self._trimmed_at_id != (last_id := client.connection.last_id):
+                self._trimmed_at_id = last_id
+                self.unread.discard_before(min(lane.latest_request_ns for lane in self.lanes))
+            if not is_during_request and type(client.user) not in _CLASSES_THAT_ITERATE:
+                limit_bytes = min(limit_bytes, MAX_UNWANTED_BYTES // len(_INBOXES))
+        self.unread.add(arrival, limit_bytes)
+
+    def _follow_session(self) -> None:
         connection, connector = self._client.connection, self._client.connector
         if self._session is not connection.session:
-            self._session, self._early, self._setup_streams = connection.session, None, ()
+            self._session, self._setup_streams = connection.session, ()
             self._previous_ns, self._behind_since_ns = connection.opened_ns, 0
-        elif self._early and self._early_id != connection.last_id and connector.is_prepared and not connector.is_reader:
-            self._early = None
+            self._greetings = Backlog(self.limit_bytes) if connector.has_on_connect else None
 
-    def _record(self, push: Push, size_bytes: int) -> None:
+    def _record(self, push: Push, size_bytes: int, now_ns: int) -> None:
         client = self._client
         recording, name = client.push_recording, push.name
-        since_ns, now_ns = self._previous_ns, monotonic_ns()
-        self._previous_ns = now_ns
+        since_ns, self._previous_ns = self._previous_ns, now_ns
         age_ns = failure = None
         connection, connector = client.connection, client.connector
         was_ready, connection.is_ready, connector.is_in_push = connection.is_ready, False, True

@@ -34,6 +34,7 @@ from swarmproof.load.connections.opening import (
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.strays import OnStray, Strays
+from swarmproof.load.connections.streams import AsPush, Streams
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.connections.unclaimed_errors import UnclaimedErrors, mark_uncertain
 from swarmproof.load.recording.failures import (
@@ -379,6 +380,16 @@ class BaseConnection:
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
 
+    def streams(self, as_push: AsPush) -> Streams:
+        """Return the requests of the open connection that may have several replies."""
+        if self._strays.streams is None:
+            self._strays.streams = Streams(self._strays.number_of, as_push)
+        return self._strays.streams
+
+    def note_answer(self, call_ns: int) -> None:
+        """A push has answered the request that was sent at `call_ns`."""
+        self._answered_call_ns = max(self._answered_call_ns, call_ns)
+
     def _send_with_others(self, data: bytes) -> None:
         """Send this, together with what others send in the same moment where that is possible."""
         self.send(data)
@@ -412,6 +423,8 @@ class BaseConnection:
                 self._strays.cancelled(oldest)  # the real reply may still come
             else:
                 reply = Push("error", error=reply)
+        if self._strays.streams is not None:
+            reply = self._strays.further_reply(reply) or reply
         if reply.request_id is NO_REQUEST and self.on_push is not None:
             if pending and self._by_id and is_error_without_id(reply):
                 self._unclaimed = self._unclaimed or UnclaimedErrors(pending, self.on_push)

@@ -3,7 +3,7 @@
     no reply by the protocol's rules      "message of the server's own", informational
     cancelled before it was answered      nothing: its user was stopped
     timed out before it was answered      "late reply", informational
-    answered before                       "duplicate reply"
+    answered before                       "duplicate reply", or a push after `stream=True`
     issued by another connection          "reply on the wrong connection"
     never issued                          "reply with an unknown id"
     overdue, while later ones were
@@ -20,7 +20,8 @@ from typing import Any, Final
 
 from swarmproof.load.connections.request_ids import SMALL_BITS, IdSpace
 from swarmproof.load.connections.session import Session, Stray
-from swarmproof.protocols.calls.messages import is_error_without_id
+from swarmproof.load.connections.streams import Streams
+from swarmproof.protocols.calls.messages import Push, is_error_without_id
 from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, NOTIFICATION
 from swarmproof.records.run.load_kinds import CUT_IDS, UNRETURNED_IDS
 
@@ -33,7 +34,7 @@ OnStray = Callable[[Stray], None]
 class Strays:
     """The memory of one connection. `lane` is the lane of its ids, `label` its name in records."""
 
-    __slots__ = ("_cancelled", "_ids", "_on_stray", "_overdue", "label", "lane", "session")
+    __slots__ = ("_cancelled", "_ids", "_on_stray", "_overdue", "label", "lane", "session", "streams")
 
     def __init__(self, session: Session, ids: IdSpace, lane: int, label: str, on_stray: OnStray | None) -> None:
         self.session = session
@@ -43,6 +44,19 @@ class Strays:
         self._on_stray = on_stray
         self._cancelled: dict[Any, None] = {}
         self._overdue: dict[Any, int] = {}  # request id -> call_ns
+        self.streams: Streams | None = None
+
+    def number_of(self, request_id: Any) -> int | None:
+        """Return the position of an id among those of this connection, or None for any other id."""
+        number = self.session.identify(request_id)
+        origin = None if number is None else self._ids.origin(number)
+        return origin.number if origin is not None and origin.lane == self.lane else None
+
+    def further_reply(self, reply: Any) -> Push | None:
+        """Return a reply as a push if it follows the first one of a stream."""
+        if self.streams is None or reply.request_id in self._overdue or reply.request_id in self._cancelled:
+            return None
+        return self.streams.push_for(reply)
 
     def cancelled(self, request_id: Any) -> None:
         """A reply to this request is of no interest any more."""

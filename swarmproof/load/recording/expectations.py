@@ -70,6 +70,17 @@ def wrong_fields(fields: Mapping[str, Any], body: Any) -> Wrong | None:
     return None
 
 
+def is_match(match: Any, payload: Any) -> bool:
+    """Whether a payload fits `match=`. That has the forms of `expect=`, but a function must return a true value."""
+    if type(match) is dict and match:
+        for key, value in match.items():
+            found = payload[key] if type(payload) is dict and key in payload else field(payload, str(key))
+            if found is _MISSING or not (value(found) if _is_function(value) else _matches(value, found)):
+                return False
+        return True
+    return bool(match(payload)) if _is_function(match) else _matches(match, payload)
+
+
 def _is_function(expect: Any) -> bool:
     return callable(expect) and not isinstance(expect, (type, GenericAlias))
 

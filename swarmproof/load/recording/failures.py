@@ -16,6 +16,7 @@ Locust keys its error table by the text of the exception, so the text is all tha
 is one line of the table, however often and wherever it happens.
 """
 
+from collections.abc import Collection
 from typing import Any, Final
 
 from swarmproof.load.recording.servers_words import servers_words
@@ -123,6 +124,14 @@ class ServerError(ServerRefused):
     def of(cls, reply: ErrorReply) -> "ServerError":
         """Return the failure that a codec's message stands for."""
         return cls(reply.message, reply.code, reply.payload, is_refusal=isinstance(reply, Refusal))
+
+
+def allow_error(failure: RequestFailure, codes: Collection[int | str] | int | str) -> bool:
+    """Mark an error that the script has declared a normal answer, and return whether it is one."""
+    if not isinstance(failure, ServerError):
+        return False
+    failure.is_allowed |= str(failure.code) in map(str, [codes] if isinstance(codes, int | str) else codes)
+    return failure.is_allowed
 
 
 class UserCodeRaised(RequestFailure):

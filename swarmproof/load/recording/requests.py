@@ -70,6 +70,8 @@ class Recording:
     node = ""
     #: Whether the row "connect" is taken by connection attempts, so that a request of that name needs another.
     reserves_connect = False
+    #: Whether the client's calls can declare several replies.
+    has_streams = False
     #: Those of the client's user, if it has one connection.
     start_requests: StartRequests | None = None
     _attempts: "Recording | None" = None
@@ -362,6 +364,8 @@ class Recording:
             connection=stray.connection,
             got=stray.got,
         )
+        if stray.kind == violations.DUPLICATE and self.has_streams:
+            recorder.evidence.possible_streams.add(self.operation(UNASKED))
         if stray.kind == violations.LATE:
             text = f"a {self.request_type} reply came after its request had timed out"
             recorder.evidence.observe(LATE_REPLY, self.request_type, text)

@@ -185,6 +185,8 @@ class Evidence:
         self.sends: defaultdict[str, defaultdict[int, int]] = defaultdict(lambda: defaultdict(int))
         #: Operations with replies whose content neither `expect=` nor a `check` examined.
         self.unchecked: set[str] = set()
+        #: Operations with duplicate replies, whose client could have declared them with `stream=True`.
+        self.possible_streams: set[str] = set()
         #: Operations whose times are the intervals between a server's own messages, not response times.
         self.intervals: set[str] = set()
         #: Where users were blocked in an unknown client until they were stopped -> how many, and the longest wait (s).
@@ -370,7 +372,16 @@ class Evidence:
             if counter := getattr(self, name):
                 taken[name] = dict(counter)
                 setattr(self, name, Counter())
-        for name in ("heard", "custom", "one_way", "unchecked", "intervals", "after_on_start", "waits_of_script"):
+        for name in (
+            "heard",
+            "custom",
+            "one_way",
+            "unchecked",
+            "possible_streams",
+            "intervals",
+            "after_on_start",
+            "waits_of_script",
+        ):
             if new := getattr(self, name) - self._taken.setdefault(name, set()):
                 taken[name] = sorted(new)
                 self._taken[name] |= new
@@ -442,6 +453,7 @@ class Evidence:
         self.after_on_start.update(_names(taken.get("after_on_start", ())))
         self.waits_of_script.update(map(str, taken.get("waits_of_script", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
+        self.possible_streams.update(_names(taken.get("possible_streams", ())))
         self.unchecked.update(_names(taken.get("unchecked", ())))
         self.intervals.update(_names(taken.get("intervals", ())))
         for where, (count, longest_s) in taken.get("blocked", {}).items():

@@ -76,6 +76,10 @@ class ScriptedServer:
                 return [_error(params[0])]
             case "raw":
                 return params
+            case "play":  # messages and pauses, without a reply
+                for step in params:
+                    (send if type(step) is str else time.sleep)(step)
+                return []
             case "ticks":
                 ticks = [json.dumps({"method": "tick", "params": number}) for number in range(params[0])]
                 return [*ticks[:1], {"result": True}, *ticks[1:]]

@@ -43,6 +43,6 @@ def why_only_sends(samples: Samples) -> str:
             return ""
     return Advised(
         f"the tasks timed no reply, only {plural(sends, 'send')}",
-        "put the send and the wait for its effect into a `group` and limit that, "
+        "if a push answers the send, pass answer=Answer(name, match=...), "
         f"or name the send: {samples.limit.metric}{{{min(evidence.one_way)}}}",
     )
