@@ -231,7 +231,7 @@ def test_failed_requests_fail_a_valid_run_in_junit_as_in_the_exit_code(tmp_path)
     script = tmp_path / "locustfile.py"
     script.write_text(read(Path(scenario("ledger"))) + "        self.client.delete('/not-implemented')\n")
     with serve("ledger", "valid") as server:
-        ran = under_locust(tmp_path, script, server.url, *JUNIT)
+        ran = under_locust(tmp_path, script, server.url, *JUNIT, "--tolerate", "failures")
     assert ran.exit_code == 1, ran.console
     assert json.loads(read(tmp_path / "runs" / "latest" / "verdict.json"))["verdict"] == "valid"
     assert [case.get("name") for case in ElementTree.parse(tmp_path / "asked.xml").iterfind(".//failure/..")] == [

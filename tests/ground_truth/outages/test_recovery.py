@@ -124,9 +124,9 @@ def test_requests_that_the_server_holds_are_unanswered(tmp_path: Path) -> None:
 
 @extended
 @pytest.mark.parametrize("has_fault", [False, True])
-def test_a_name_that_never_works_is_among_the_failed_requests(tmp_path: Path, has_fault: bool) -> None:
+def test_a_name_that_never_works_is_reported(tmp_path: Path, has_fault: bool) -> None:
     faults = [{"kind": "command", "command": "true", "heal": "true", "at": 1, "for": 0.5}] * has_fault
     found = run(tmp_path, "two_pages", Trouble(FAILS, path="/other"), seconds=7 if has_fault else 3, fault=faults)
     assert {entry.path for entry in found.server.log if entry.how} == {"/other"}
     assert found.verdict == "unknown", found.result.output
-    assert ("failed requests", "GET /other" if has_fault else "") in found.observed
+    assert ("request never worked", "GET /other") in found.observed

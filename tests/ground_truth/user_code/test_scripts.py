@@ -212,12 +212,14 @@ def test_an_early_end_is_noted(run: Runs, case: str, seconds: int, expected: dic
         ("logged stop", "", (), 2),
         ("handled exit", "", (), 2),
         ("finished quit", "", (), 0),
+        ("finished exit", "", (), 0),
     ],
 )
 def test_a_script_that_gives_up_does_not_pass(run: Runs, monkeypatch, *, abort, case, options, code) -> None:
     monkeypatch.setenv("ABORT", abort)
     result = run(case, *options, "GivingUp", seconds=7)
-    assert (("aborted load", "", "unknown") in observed(result), exit_code(result)) == (bool(code), code), result.log
+    expected = ("users gave up", "GivingUp") if abort == "logged stop" else ("aborted load", "")
+    assert ((*expected, "unknown") in observed(result), exit_code(result)) == (bool(code), code), result.log
 
 
 @pytest.mark.extended

@@ -90,6 +90,8 @@ class UserCensus:
             return
         self._count_users(_this_second())
         self._running[class_name] -= 1
+        if isinstance(greenlet.exception, SystemExit | KeyboardInterrupt):  # these end the whole load
+            return
         if self._running[class_name] < self._asked.get(class_name, 0):  # otherwise a ramp-down has stopped it
             end = life.end or _end_of(user, life, greenlet.exception)
             recorder.evidence.load.classes[class_name].ends[end._replace(second=_this_second())] += 1
