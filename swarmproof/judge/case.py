@@ -15,6 +15,7 @@ from swarmproof.judge.data.older_data import older_data
 from swarmproof.judge.data.shared_keys import SharedKeys, shared_keys
 from swarmproof.judge.data.stale_reads import StaleReads, stale_reads
 from swarmproof.judge.history import NEVER, NONE, Bools, History, Ints, Value, read_history, same
+from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.judge.node_names import NodeNames
 from swarmproof.judge.order.linearizability import Limits, Linearizability, check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
@@ -256,10 +257,11 @@ class Case:
 
     @cached_property
     def load_size(self) -> int:
-        """The number of requests, or else of operations; 0 unless the load began and ended."""
+        """The number of requests, or else of operations or held connections; 0 unless the load began and ended."""
         if self.latency is None or None in (self.info.load.start_ns, self.info.load.end_ns):
             return 0
-        return sum(self.latency.outcomes()[:3]) or self.operations
+        connections = combined(holding_classes(self.latency).values())
+        return sum(self.latency.outcomes()[:3]) or self.operations or connections.opened.total()
 
     @cached_property
     def older_data(self) -> dict[str, list[str]]:

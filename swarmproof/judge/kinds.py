@@ -88,7 +88,7 @@ KINDS: Final[dict[str, Kind]] = {
     "election": Kind(
         RECOVERY,
         "see in the server's log why no other node took over, or raise --within",
-        "let the test run to its end, with users that write through a store or a Ledger",
+        "fix what disturbed or ended the test (--details), and run it again",
     ),
     "services": Kind(RECOVERY, rules.READ_LOG, rules.READ_LOG),
     "thresholds": Kind(
@@ -128,6 +128,7 @@ _OF_FAILURES: Final = (
     | _FAILED_PARTS
     | (
         {rules.FAILED_REQUESTS, rules.UNANSWERED_REQUESTS, rules.SILENCE, INDETERMINATE_WRITES, STALLED_LEDGER}
+        | {rules.DROPPED_CONNECTION, rules.NOT_HELD}
         | {NOTHING_EXAMINED, UNTRIED_RACE, UNTESTED_INVARIANTS, rules.INCOMPLETE_FINAL_STATE, load.ABORTED_LOAD}
     )
 )
@@ -148,7 +149,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
     rules.LOST_WORKER: frozenset({rules.GENERATOR_TROUBLE}),
     services.FAILED_RELAY: _OF_OUTAGES | {load.FAILED_ASSERT, load.SCRIPT_EXCEPTION, "faults"},
     "targets": frozenset({"faults"}),
-    "election": _UNPROVEN,
+    "election": _UNPROVEN | {rules.NO_FAILOVER},
     LOST_WRITES: frozenset({"linearizability", "sequential", "isolation", "bank", "long fork", rules.DIVERGED_NODES}),
     DUPLICATES: frozenset({"linearizability", "sequential"}),
     services.BROKEN_VERSION: _OF_OUTAGES | {services.RESTART, services.UNHEALTHY},
@@ -165,6 +166,7 @@ SYMPTOMS: Final[dict[str, frozenset[str]]] = {
         frozenset({"protocol", load.ABORTED_LOAD, rules.STOPPED_USERS, rules.FEWER_USERS}),
     ),
     **dict.fromkeys((rules.FAILED_CLASS, rules.FAILED_NAME, rules.STOPPED_USERS), frozenset({rules.FAILED_REQUESTS})),
+    rules.NOT_HELD: frozenset({"protocol", rules.FAILED_REQUESTS}),
     "protocol": frozenset({load.ABORTED_LOAD, rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     load.ABORTED_LOAD: frozenset({rules.FAILED_REQUESTS, NOTHING_EXAMINED, UNTESTED_INVARIANTS}),
     services.UNREPLACED_CHILD: frozenset({services.CRASHED_CHILD}),

@@ -27,9 +27,9 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text
-from swarmproof.report.topics.load_account import load_summary
+from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, losses_by_check
-from swarmproof.report.topics.recovery import fault_story, injected, recovery_text
+from swarmproof.report.topics.recovery import elections_text, fault_story, injected, recovery_text
 from swarmproof.report.topics.remarks import Remark, remarks_of
 from swarmproof.report.topics.suggestions import suggestion
 
@@ -120,7 +120,9 @@ class _Writer:
         if death := result.fatal_exit:  # its sentence ends with a line of the log, which need not be the cause
             names = dict.fromkeys(found.subject for found in death.consequences if found.kind == death.kind)
             reason = f"{name_some(list(names))} died without a fault, which ended the test" if names else reason
-        texts = self._clients(), self._lost(), self._recovery(), self._limits(), self._test()
+        clients, lost = self._clients(), self._lost()
+        recovery = "; ".join(filter(None, [self._recovery(), elections_text(self._contents)]))
+        texts = clients, lost, recovery, self._limits(), self._test()
         noted = {finding.question for finding in decision.noted}
         rows = tuple(
             Row(LABELS[question], question, self._answers[question].value, redact(text), question in noted)
@@ -174,7 +176,7 @@ class _Writer:
 
     def _clients(self) -> str:
         answer = self._answers[REPLIES]
-        if self._contents.latency.operations():
+        if self._contents.latency.operations() or connections_summary(self._contents):
             return clients_text(self._contents, answer.value)
         operations = self._stored.operations
         recorded = f"{some(operations, 'operation')} in the history" if operations else "no request was recorded"

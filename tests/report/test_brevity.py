@@ -1,5 +1,6 @@
 """The default console groups, shortens and folds, and says what it left out."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -21,7 +22,7 @@ from swarmproof.report.text.closing import WIDTH
 from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.failures import failures_by_cause
-from swarmproof.report.topics.recovery import recovery_text
+from swarmproof.report.topics.recovery import elections_text, recovery_text
 from swarmproof.report.topics.table import MAX_ROWS
 from swarmproof.running.reads.read_back import print_preflight
 from tests.report.test_summary import MS, S, killed, passed, printed
@@ -148,3 +149,14 @@ def test_the_preflight_warns_only_of_a_cluster_that_the_plan_did_not_start(tmp_p
     started = SimpleNamespace(address="etcd://127.0.0.1:2379", members=[SimpleNamespace(name="n1", port=2379)])
     print_preflight(run, Printer(), [started])
     assert ("quota" in capsys.readouterr().err) == warns
+
+
+def test_only_kills_of_the_leader_count_as_elections(tmp_path):
+    contents = killed(tmp_path)
+    assert not elections_text(contents)
+    kill = replace(contents.faults[0], before={"leader": "n1"}, after={"leader": "n2"})
+    contents.faults = [
+        replace(kill, chosen_names=[victim], figures={"new_leader_s": time_s})
+        for victim, time_s in (("n1", 0.61), ("n3", 9.0), ("n1", 0.44))
+    ]
+    assert "killed twice, and a new one was elected after 0.44 to 0.61 s" in printed(contents)

@@ -10,12 +10,13 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import services
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.checks.performance.thresholds import limited_failures
+from swarmproof.judge.holding import only_holds
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN, LatencyStore
-from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.roles import LISTEN, Role
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import DECIDED
 
@@ -52,6 +53,8 @@ def failed_requests(case: Case) -> Iterator[Observation]:
         return
     latency, accounting = case.latency.measured(), Accounting(case)
     tolerated = {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
+    if only_holds(case.latency):  # these failures are its dropped connections
+        tolerated |= {name for name in case.latency.rows_in(Role.PUSH) if name.partition(" ")[2] == LISTEN}
     attempts = case.latency.rows_in(Role.CONNECT)
     limited = limited_failures(case) | tolerated
     untolerated = [name for name in case.latency.operations() if name not in tolerated and name not in attempts]

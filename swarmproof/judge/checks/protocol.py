@@ -10,8 +10,10 @@ import numpy as np
 from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.load.connections import describe_connections
 from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
+from swarmproof.judge.holding import combined, only_holds
 from swarmproof.judge.kinds import REJECTED_REPLIES
 from swarmproof.judge.observations.rules import NARROW_IDS
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
@@ -99,8 +101,15 @@ def check(case: Case) -> Check | None:
         text = Advised.of(why)
         return answer(UNKNOWN, Advised(text.sentence, text.next_step, in_full=why + waited), evidence)
     if not checked and not accepted and not pushes:
+        if only_holds(latency):
+            connections = combined(latency.evidence.load.classes.values())
+            examined = Examined(connections.opened.total(), "connections", from_s=0.0, to_s=end_s)
+            return answer(VALID, describe_connections(connections), evidence, examined=examined)
         if len(case.events.ledger_acknowledgements):
             return answer(NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests", evidence)
+        if unheard and not any(latency.outcomes()):
+            step = "check that the users subscribe; to only hold connections, use listen() and no on_push"
+            return answer(UNKNOWN, Advised(f"{_NO_REPLY}, and no push arrived", step), evidence)
         why = "events without a response time are not replies" if omitted else "there is no data"
         return answer(UNKNOWN, f"{_NO_REPLY}: {why}{waited}", evidence)
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""

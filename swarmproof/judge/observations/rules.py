@@ -42,6 +42,9 @@ STOPPED_USERS: Final = "users gave up"
 FEWER_USERS: Final = "fewer users"
 UNRUNNABLE_TASK: Final = "task cannot run"
 UNRECORDED_WORKER: Final = "unrecorded worker"
+DROPPED_CONNECTION: Final = "dropped connection"
+NOT_HELD: Final = "connection not held"
+NO_FAILOVER: Final = "no failover"
 
 #: The subject of generator trouble that distorts only times.
 LAG: Final = "event loop lag"
@@ -135,6 +138,21 @@ RULES: Final[dict[str, Rule]] = {
         tolerances=("unrecovered",),
         is_always_listed=True,
         next_step="raise recovery_within_s if that is acceptable",
+    ),
+    NO_FAILOVER: Rule(
+        RECOVERY, "The users connected only to a fault's victim, and not to its peers", NOTED, False, ("no-failover",)
+    ),
+    # Connections.
+    DROPPED_CONNECTION: Rule(
+        REPLIES, "The server or the network ended a connection", NOTED, True, ("drops", "failures", OVERLOAD)
+    ),
+    NOT_HELD: Rule(
+        REPLIES,
+        "A user that only holds a connection lost it, or got none",
+        UNKNOWN,
+        True,
+        ("drops", OVERLOAD),
+        next_step="see the errors with --details; if they are expected, add --tolerate drops",
     ),
     # Thresholds and tolerances.
     WEAK_THRESHOLD: Rule(

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.holding import only_holds
 from swarmproof.judge.outages.availability import Availability, Pause
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
@@ -46,6 +47,8 @@ class Requests:
         #: Later successes show no recovery.
         self.cutoff_s = math.inf
         evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]
+        if only_holds(latency):  # its rows are silent while all is well
+            rows = []
         last = {name: max(latency.seconds(name), default=0) for name in rows}
         calls = {name: at_s for name, at_s in last.items() if not evidence.is_connection_attempt(name)}
         #: The names to examine. Connection attempts count only if the users got no further than connecting.

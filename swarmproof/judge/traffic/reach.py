@@ -82,6 +82,14 @@ class Reach:
                 self.elsewhere.append(address)
         self.reached = self._follow()
 
+    def entry_members(self) -> set[str]:
+        """Return the members that the users connected to; none if they may have had another way in."""
+        used = set(+self._direct)
+        others = (member for name, member in self.members.items() if name not in used)
+        # Replicas can share an address, and a client outside Python may have made connections that nobody saw.
+        is_shared = any(self._by_address[address] in used for member in others for address in member.addresses)
+        return set() if self.elsewhere or is_shared or not self._case.destinations else used
+
     def got_only_strays(self, target: str, successes: int) -> bool:
         """Whether the users sent it only a few requests, such as logins, and used another server of this machine."""
         used = [name for name in +self._direct if self.members[name].target == target]

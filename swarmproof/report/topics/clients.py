@@ -5,12 +5,14 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.answers import Value
+from swarmproof.judge.holding import only_holds
 from swarmproof.records.measurements.during import filled_seconds, joined, periods_of, times_during, touched_seconds
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, roughly, some
+from swarmproof.report.topics.load_account import connections_summary
 
 #: A median that rose by this factor, and by this much, is mentioned. A cold start can hide that rise in the p99.
 _SLOWER: Final = 1.5
@@ -24,6 +26,14 @@ _WAIT_US: Final = 500_000
 
 def clients_text(contents: Contents, replies: Value) -> str:
     """Such as `3 of 148 requests failed, none was wrong; p99 64 ms before the fault, 5.2 s during it`."""
+    connections = connections_summary(contents)
+    if only_holds(contents.with_warm_up or contents.latency) and not contents.latency.responses():
+        refused = contents.latency.count_in(Role.CONNECT, FAILED)
+        return f"{connections}; {some(refused, 'connection attempt')} failed" if refused else connections
+    return "; ".join(filter(None, [_requests_text(contents, replies), connections]))
+
+
+def _requests_text(contents: Contents, replies: Value) -> str:
     total = contents.latency.summary()
     if not total.count:
         return "no request was completed"

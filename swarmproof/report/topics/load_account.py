@@ -6,7 +6,10 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from swarmproof.judge.checks.load.account import ClassLoad, WorkerLoad, classes_of, describe_load, workers_of
+from swarmproof.judge.checks.load.connections import connection_figures, describe_connections
+from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.records.measurements.evidence import USERS_DIED
+from swarmproof.records.measurements.roles import Role
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 
@@ -36,12 +39,23 @@ def load_summary(contents: Contents) -> str:
     return describe_load(*_account(contents), contents.info.load)
 
 
+def connections_summary(contents: Contents) -> str:
+    """Sum up the connections if some users hold theirs or listen on them; otherwise ""."""
+    latency = contents.with_warm_up or contents.latency
+    connections = combined(latency.evidence.load.classes.values())
+    is_tested = holding_classes(latency) or Role.PUSH in latency.evidence.roles.values()
+    return describe_connections(connections) if connections.opened and is_tested else ""
+
+
 def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each user class and worker."""
     classes, workers = _account(contents)
     for name, asked, started, finished, gave_up, tasks, succeeded, failed in map(_class_row, classes):
         users = f"{asked} asked for, {started} started, {finished} finished, {gave_up} gave up"
         yield "users", f"{name}: {users}; tasks: {tasks}; requests: {succeeded} succeeded, {failed} failed"
+    for row in classes:
+        if (connections := row.recorded.connections).opened:
+            yield "users", f"{row.name}: {describe_connections(connections, len(connections.drops))}"
     for name, _, counted, held in map(_worker_row, workers):
         yield "worker", f"{name}: requests: {counted} counted by Locust, {held} in the records"
 
@@ -52,10 +66,21 @@ def account_tables(contents: Contents) -> dict[str, Any]:
     tasks = [
         (row.name, name, count(runs) if runs else "never") for row in classes for name, runs in row.tasks_run.items()
     ]
+    connected = {row.name: row.recorded.connections for row in classes if row.recorded.connections.opened}
+    figures = {name: connection_figures(connections) for name, connections in connected.items()}
     return {
         "class_columns": _CLASS_COLUMNS,
         "classes": list(map(_class_row, classes)),
         "tasks": tasks,
+        "connections": [
+            (name, *(count(row[key]) for key in ("opened", "peak", "held", "dropped", "abandoned")))
+            for name, row in figures.items()
+        ],
+        "drops": [
+            (name, str(drop["code"] or ""), drop["reason"], count(drop["count"]))
+            for name, row in figures.items()
+            for drop in row["drops"]
+        ],
         "workers": list(map(_worker_row, sorted(workers, key=lambda worker: worker.is_complete))),
     }
 

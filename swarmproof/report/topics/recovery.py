@@ -5,6 +5,7 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.holding import only_holds
 from swarmproof.judge.observations.rules import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.recovery import RecoveryTime
@@ -50,6 +51,8 @@ def recovery_text(contents: Contents) -> str:
     if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
         which = "the requests that had worked before"
     text = f"{which} worked again after {length}"
+    if only_holds(contents.with_warm_up or contents.latency):
+        text = f"the users were connected again within {length}"
     if not time.after_s:
         text = "the clients saw no outage"
     elif faults[1:]:
@@ -57,6 +60,27 @@ def recovery_text(contents: Contents) -> str:
     elif faults[0].kind in IN_TURN:
         text = f"the longest outage was over after {length}"
     return f"{text} (too rare to judge, or not sent again: {name_some(time.too_rare, 2)})" if time.too_rare else text
+
+
+def elections_text(contents: Contents) -> str:
+    """Such as `the leader was killed twice, and a new one was elected after 0.44 to 0.61 s`; "" without such a kill."""
+    kills = [
+        fault
+        for fault in injected(contents)
+        if fault.kind == "kill" and node(fault.before.get("leader")) in fault.members
+    ]
+    # A victim that leads again after its restart is no new leader.
+    replaced = (fault for fault in kills if fault.after.get("leader") != fault.before["leader"])
+    times_s = sorted(time_s for fault in replaced if (time_s := fault.times.new_leader_s) is not None)
+    if not times_s:
+        return ""
+    span = " to ".join(dict.fromkeys(f"{time_s:.2f}" for time_s in (times_s[0], times_s[-1])))
+    how_often = "" if len(times_s) == len(kills) else f" {_times(len(times_s))}"
+    return f"the leader was killed {_times(len(kills))}, and a new one was elected{how_often} after {span} s"
+
+
+def _times(number: int) -> str:
+    return {1: "once", 2: "twice"}.get(number, f"{number} times")
 
 
 def fault_story(contents: Contents, *, has_recovered: bool) -> str:
@@ -67,8 +91,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
     victims = {name for fault in faults for name in fault.members or [fault.target]}
     is_simple = len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy
     if is_simple:
-        times = {1: "once", 2: "twice"}.get(len(faults), f"{len(faults)} times")
-        story = f"{node(first.chosen) or first.target} was {_DONE[first.kind]} {times}"
+        story = f"{node(first.chosen) or first.target} was {_DONE[first.kind]} {_times(len(faults))}"
     elif faults[1:]:
         story = f"{some(len(faults), 'fault')} were injected ({name_some(kinds)})"
     elif first.deploy and first.deploy.changes:
@@ -82,7 +105,10 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         return f"{story}, without an outage"
     # After a failover the requests work before the victim is back, and after a restart of its clients much later.
     is_back = is_simple and all(_was_restarted_within(fault, after_s) for fault in faults)
-    return f"{story}, and {'was back' if is_back else 'requests worked again'} within {at_most(after_s)}"
+    resumed = (
+        "the users reconnected" if only_holds(contents.with_warm_up or contents.latency) else "requests worked again"
+    )
+    return f"{story}, and {'was back' if is_back else resumed} within {at_most(after_s)}"
 
 
 def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:

@@ -10,6 +10,7 @@ import pytest
 
 from swarmproof.records.histories.operations import OURS, Operation, read_operations
 from swarmproof.records.measurements import violations
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.locustfiles.runs import LocustRun, run_locust
 from tests.users.dishonest import kv_server as misdeeds
 from tests.users.dishonest.kv_server import KvServer
@@ -125,3 +126,12 @@ def test_the_history_holds_what_was_under_way_at_the_end_as_unknown(tmp_path: Pa
     assert operations
     assert {operation.status for operation in operations} == {"info"}
     assert result.errors == {}, "what was under way when its user stopped is neither success nor failure"
+
+
+@pytest.mark.further
+def test_an_operation_tries_each_dead_node_at_most_once(tmp_path: Path) -> None:
+    with KvServer() as server:
+        host = "kv://" + ",".join(f"127.0.0.1:{port}" for port in (*free_ports(2), server.port))
+        result = run_locust("raft_kv", tmp_path, "--host", host, seconds=2)
+    assert statuses(result).keys() == {"ok"}
+    assert max(operation.attempts for operation in history(result)) == 3

@@ -2,12 +2,16 @@
 
 from collections.abc import Sequence
 
+from swarmproof.core.advice import Advised
 from swarmproof.judge.case import Case
+from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.service_kinds import FAILED_HARNESS
 
 NAME = "election"
+
+_RECORD_WRITES = "let the users write through a StoreUser or a Ledger"
 
 
 def check(case: Case) -> Check | None:
@@ -16,6 +20,10 @@ def check(case: Case) -> Check | None:
     if case.damage or case.harness_problems() or any(seen.kind == FAILED_HARNESS for seen in case.observations):
         return Check(NAME, UNKNOWN, "the election was not fully observed")
     verdict, reason = outcome(case.faults, within_s, has_writes=bool(case.workloads))
+    if verdict != INVALID and faults_without_failover(case):
+        text = f"all users depended on the killed leader {case.faults[0].chosen}, so none tried its successor"
+        step = USE_ALL_NODES if case.workloads else f"{USE_ALL_NODES}; also {_RECORD_WRITES}"
+        verdict, reason = UNKNOWN, Advised(text, step, in_full=text)
     return Check(NAME, verdict, reason, examined=Examined(len(case.faults), "faults"))
 
 
@@ -30,7 +38,10 @@ def outcome(faults: Sequence[FaultRecord], within_s: float, *, has_writes: bool)
             return UNKNOWN, "the load ended before a new leader was due"
         return INVALID, f"no new leader within {within_s:g} s (--within)"
     if not has_writes:
-        return UNKNOWN, "a new leader was elected, but the plan's users recorded no writes to check"
+        text = "a new leader was elected, but the plan's users recorded no writes to check"
+        return UNKNOWN, Advised(text, _RECORD_WRITES, in_full=text)
     if times.first_ack_s is None and times.recovery_s is None:
-        return UNKNOWN, "a new leader was elected, but no write was acknowledged afterwards"
+        text = "a new leader was elected, but no write was acknowledged afterwards"
+        step = "see in the requests' errors whether the users reach the new leader, or raise --within"
+        return UNKNOWN, Advised(text, step, in_full=text)
     return VALID, f"a new leader was elected after {elected_s:.2f} s"

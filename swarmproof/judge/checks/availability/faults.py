@@ -17,6 +17,7 @@ from swarmproof.judge.checks.availability.liveness import recorded_types
 from swarmproof.judge.checks.availability.queued_messages import queued_at
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.history import Ints
+from swarmproof.judge.holding import combined, holding_classes, open_before
 from swarmproof.judge.kinds import UNREACHED_FILES, default_next_step
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
@@ -225,7 +226,8 @@ def _successes_before(case: Case, at_ns: int) -> int:
         return recorded
     first, stop = since // NS_PER_S, at_ns // NS_PER_S + 1
     flowing = case.latency.evidence.streams.flowing_seconds().intersection(range(first, stop))
-    return max(recorded, case.latency.outcomes(None, first, stop)[0] or len(flowing))
+    held = open_before(combined(holding_classes(case.latency).values()), stop - 1)
+    return max(recorded, case.latency.outcomes(None, first, stop)[0] or len(flowing) or held)
 
 
 def _successes_of_slow_users(case: Case, at_ns: int) -> int:

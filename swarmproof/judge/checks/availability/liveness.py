@@ -20,15 +20,18 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
+from swarmproof.judge.checks.availability.reconnections import missing_reconnections, reconnections
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
+from swarmproof.judge.holding import only_holds
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
+from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_FAILOVER, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.outages.subjects import in_words
+from swarmproof.judge.traffic.dependence import USE_ALL_NODES, describe_dependence, faults_without_failover
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -49,7 +52,7 @@ def check(case: Case) -> Check:
     """Check the recovery from each fault that took effect, and report all outages as observations."""
     unplanned = case.unplanned_outages
     if case.impacts:
-        result = _check_faults(case, case.impacts)
+        result = _with_dependence(case, _check_faults(case, case.impacts))
     elif unplanned and case.latency is not None:
         examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
         result = Check(NAME, VALID, "", examined=examined)
@@ -69,6 +72,18 @@ def check(case: Case) -> Check:
         evidence=result.evidence | {outages_module.EVIDENCE: outages_module.rows(case, unplanned)},
         observations=(*result.observations, *outages_module.of_incidents(case, unplanned)),
     )
+
+
+def _with_dependence(case: Case, result: Check) -> Check:
+    """Add the outages that only measured how long the users' one node was away."""
+    impacts = [impact for impact in faults_without_failover(case) if impact.recovery_s != 0]
+    if not impacts:
+        return result
+    observed = [Observation(NO_FAILOVER, impact.fault.chosen, describe_dependence(impact.fault)) for impact in impacts]
+    evidence = result.evidence | {"depended_on": sorted({name for impact in impacts for name in impact.fault.members})}
+    if result.verdict == UNKNOWN and impacts[-1].healed_s >= case.outages.requests.end_s:
+        result = replace(result, next_step=USE_ALL_NODES)
+    return replace(result, evidence=evidence, observations=(*result.observations, *observed))
 
 
 def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
@@ -97,11 +112,18 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
             observations.append(Observation(UNPROVEN_RECOVERY, "", _undecided(case, shortage)))
         when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
         verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
+    elif only_holds(latency):
+        verdict, reason = VALID, "the users' connections were counted after the faults"
+        if not any(reconnections(case)):
+            text = "no fault dropped a connection, and an idle connection does not show that its server works"
+            step = "add a task that sends a request, or --keepalive for a WebSocket"
+            observations.append(Observation(UNPROVEN_RECOVERY, "", text, next_step=step))
     else:
         verdict, reason = UNKNOWN, "no request name succeeded both before the faults and after them"
         later = Advised(reason, "inject the fault later, when requests have succeeded", in_full=reason)
         reason = _undecided(case, reason) if by_name else later
         observations += [Observation(UNPROVEN_RECOVERY, "", reason)] if by_name else []
+    observations += missing_reconnections(case)
 
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
     brief = longest_outage(impacts, requests) if requests else reason
@@ -128,6 +150,7 @@ def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
 
     from_s = round(case.seconds(impacts[0].fault.requested_ns), 3)
     examined = sum(latency.outcomes(None, impacts[0].first)[:3]) or evidence.get("writes_tried_after", 0)
+    examined = examined or only_holds(latency) * latency.count_in(Role.CONNECT, OK, impacts[0].first)
     period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
     result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, observations=tuple(observations))
     return replace(result, not_checked=tuple(_not_checked(case, latency, worst, untimed)))

@@ -9,7 +9,9 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.reconnections import reconnections
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
+from swarmproof.judge.holding import only_holds
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import (
     FAILED_REQUESTS,
@@ -286,6 +288,11 @@ class Recovery(NamedTuple):
 def recovery_of(case: Case) -> Recovery:
     """Return the longest time that any request name needed after a fault, or that an unplanned outage lasted."""
     impacts = case.impacts
+    if impacts and only_holds(case.outages.requests.latency):
+        back_s = max((found.after_s or math.inf for found in reconnections(case)), default=math.inf)
+        if back_s == math.inf:
+            return Recovery(None, " was not measured", 0.0)
+        return Recovery(round(back_s, 4), " (at most, until the users were connected again)", 0.0)
     outages = [one for one in case.unplanned_outages if not one.is_doubtful]
     has_worked = case.latency is not None and case.latency.outcomes()[0] > 0
     misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from swarmproof.core.listing import name_some
+from swarmproof.judge.holding import holding_classes
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
@@ -22,6 +23,8 @@ class ClassLoad:
     #: Requests, without connection attempts. `failed` includes unknown outcomes, and calls that raised.
     succeeded: int
     failed: int
+    #: Its users only held their connections.
+    is_holding: bool = False
 
     @property
     def asked(self) -> int:
@@ -110,11 +113,11 @@ class WorkerLoad:
 
 def classes_of(latency: LatencyStore) -> list[ClassLoad]:
     """Return the user classes by name; none for a run of a release up to 0.3.0."""
-    evidence, classes = latency.evidence, []
+    evidence, holding, classes = latency.evidence, holding_classes(latency), []
     for name, recorded in sorted(evidence.load.classes.items()):
         rows = [counts for row, counts in recorded.requests.items() if evidence.role_of(row) is not Role.CONNECT]
         succeeded, failed = sum(row[OK] for row in rows), sum(row[FAILED] + row[UNKNOWN] for row in rows)
-        classes.append(ClassLoad(name, recorded, succeeded, failed + recorded.raised_calls))
+        classes.append(ClassLoad(name, recorded, succeeded, failed + recorded.raised_calls, name in holding))
     return classes
 
 
@@ -149,6 +152,7 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
         "gave up": sum(user_class.gave_up.total() for user_class in active),
     }
     parts = [text, *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number)]
-    if silent := [row.name for row in active if row.has_run_tasks and not (row.task_requests or row.failed)]:
+    working = (row for row in active if row.has_run_tasks and not row.is_holding)
+    if silent := [row.name for row in working if not (row.task_requests or row.failed)]:
         parts.append(f"the tasks of {name_some(silent)} reported no request")
     return ", ".join(parts)

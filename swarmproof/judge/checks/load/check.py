@@ -15,6 +15,7 @@ from swarmproof.judge.checks.load.account import (
     peak_users,
     workers_of,
 )
+from swarmproof.judge.checks.load.connections import connection_figures, observations_of_connections
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.observations.rules import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
@@ -49,6 +50,7 @@ def check(case: Case) -> Check | None:
         *_of_tasks(classes),
         *FailedLoad(case, latency).observations(),
         *_of_users(classes),
+        *observations_of_connections(latency),
         *(() if case.info.load.used_up_feeds else _of_unused_users(classes)),
         *observations_of_load(case),
         *_of_ramp(case, classes, workers),
@@ -129,6 +131,7 @@ def _never_ran(classes: Sequence[ClassLoad]) -> Iterator[str]:
 
 
 def _figures(user_class: ClassLoad) -> dict[str, Any]:
+    connections = user_class.recorded.connections
     return {
         "name": user_class.name,
         "asked": user_class.asked,
@@ -139,4 +142,5 @@ def _figures(user_class: ClassLoad) -> dict[str, Any]:
         "tasks": [{"task": name, "runs": count} for name, count in user_class.tasks_run.items()],
         "succeeded": user_class.succeeded,
         "failed": user_class.failed,
+        **({"connections": connection_figures(connections)} if connections.opened else {}),
     }

@@ -12,6 +12,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad, classes_of
 from swarmproof.judge.checks.performance.thresholds import accepted_failures
+from swarmproof.judge.holding import holding_classes, only_holds
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import (
     FAILED_CLASS,
@@ -66,7 +67,8 @@ class FailedLoad:
             tolerance.subject for tolerance in tolerances if tolerance.name in ("failures", OVERLOAD)
         }
         reported: set[str] = set()
-        for user_class in self._classes:
+        holding = holding_classes(self._latency)
+        for user_class in (row for row in self._classes if row.name not in holding):
             if names := self._why_class_failed(user_class, expected):
                 reported.update(user_class.recorded.requests)
                 text = f"{user_class.name} never worked: {self._describe(names, user_class.recorded.requests)}"
@@ -86,6 +88,8 @@ class FailedLoad:
         if not (names and latency.has_failures_before(fault_s) and self._case.info.load.errors):
             return None
         if len(self._case.events.ledger_acknowledgements):  # by a client that reports no requests
+            return None
+        if only_holds(latency):  # a failed `listen` is a dropped connection, and is reported as that
             return None
         is_unconnected = latency.count_in(Role.CONNECT, FAILED) and not latency.count_in(Role.CONNECT, OK)
         who = name_some([user_class.name for user_class in self._classes if user_class.recorded.requests])

@@ -83,7 +83,13 @@ def check(case: "Case") -> Check:
     examined = Examined(sum(store.measured().outcomes()[:3]), "requests")
     found = Check(NAME, verdict, reason, evidence, examined=examined, not_checked=omitted, observations=tuple(weak))
     failed = [result for _, result in results if not result.holds]
-    return stating(found, kind=RECOVERY_LIMIT) if failed and all(row in of_recovery for row in failed) else found
+    if not failed or any(row not in of_recovery for row in failed):
+        return found
+    from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover  # Locust does not need it
+
+    if faults_without_failover(case):
+        return stating(found, kind=RECOVERY_LIMIT, next_step=USE_ALL_NODES)
+    return stating(found, kind=RECOVERY_LIMIT)
 
 
 def _was_stopped_before_its_fault(case: "Case", limit: Limit) -> bool:

@@ -1,0 +1,39 @@
+"""The recovery of users that only hold a connection: they have recovered when they are connected again."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from swarmproof.core.advice import Advised
+from swarmproof.core.intervals import joined
+from swarmproof.judge.case import Case
+from swarmproof.judge.holding import holding_classes, reconnected_in
+from swarmproof.judge.observations.rules import UNPROVEN_RECOVERY
+from swarmproof.records.run.observations import Observation
+
+
+class Reconnection(NamedTuple):
+    """What followed a fault that dropped connections of one user class."""
+
+    class_name: str
+    #: An upper bound, which includes the users' waits. None if they were not connected again by the deadline.
+    after_s: float | None
+
+
+def reconnections(case: Case) -> Iterator[Reconnection]:
+    """Yield one for each holding class, and each fault that dropped some of its connections."""
+    windows = joined((impact.first, impact.deadline_s) for impact in case.impacts)
+    for name, account in holding_classes(case.outages.requests.latency).items():
+        dropped = account.connections.dropped
+        for impact in case.impacts:
+            if seconds := [at_s for at_s in dropped if impact.first <= at_s < min(impact.stop, impact.deadline_s)]:
+                back_s = reconnected_in(account, impact.first, max(seconds))
+                is_late = back_s is None or not any(begin <= impact.first and back_s <= end for begin, end in windows)
+                yield Reconnection(name, None if back_s is None or is_late else back_s + 1 - impact.begin_s)
+
+
+def missing_reconnections(case: Case) -> Iterator[Observation]:
+    """The script may not have tried to connect, so this never makes a run invalid."""
+    for name in sorted({found.class_name for found in reconnections(case) if found.after_s is None}):
+        text = f"not all {name} users were connected again by the recovery deadline or the end of the load"
+        step = "let a task call self.client.connect() often, leave out the run time, and see the server's log"
+        yield Observation(UNPROVEN_RECOVERY, name, Advised(text, step, in_full=text))
