@@ -20,7 +20,14 @@ from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Ch
 from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.measurements.violations import INFORMATIONAL, MISSING, PAYLOAD, WITHOUT_SETUP, Violation
+from swarmproof.records.measurements.violations import (
+    DUPLICATE,
+    INFORMATIONAL,
+    MISSING,
+    PAYLOAD,
+    WITHOUT_SETUP,
+    Violation,
+)
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY, UNRETURNED_IDS
 
 NAME = "protocol"
@@ -33,6 +40,9 @@ _HEX_BYTES = 64
 #: A shorter payload may be the same as another's by chance.
 _TELLING_BYTES = 8
 _NO_REPLY = "no request got a valid reply"
+_DECLARE_STREAM = (
+    "pass stream=True to a call that has several replies; otherwise see the server's log for the duplicate"
+)
 
 
 def check(case: Case) -> Check | None:
@@ -88,6 +98,8 @@ def check(case: Case) -> Check | None:
         how_many = "one" if len(others) == 1 else len(others)
         crossed = f" (crossed: {how_many} of the sampled replies matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
+        if ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
+            answer = partial(answer, next_step=_DECLARE_STREAM)
         shown = _counterexample(case, examples, chosen, others) if examples else None
         result = answer(INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", evidence, shown)
         has_no_id_matched = not checked and latency.evidence.seconds_observed(UNRETURNED_IDS)

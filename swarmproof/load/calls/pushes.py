@@ -27,7 +27,7 @@ FLOOD_BYTES: Final = 16_384
 FLOOD_NS: Final = 2_000_000_000
 
 _INBOXES: Final["weakref.WeakSet[Inbox]"] = weakref.WeakSet()
-_CLASSES_THAT_ITERATE: Final[weakref.WeakSet[type]] = weakref.WeakSet()
+_CLASSES_THAT_ITERATE: Final[set[type]] = set()
 
 
 class PushFlood(RequestFailure):
@@ -125,6 +125,7 @@ class Inbox:
         "_previous_ns",
         "_session",
         "_setup_streams",
+        "_share_bytes",
         "_trimmed_at_id",
         "_unchecked_bytes",
         "exchanges",
@@ -140,7 +141,7 @@ class Inbox:
         self._setup_streams: tuple[Any, ...] = ()
         #: What arrives before `on_connect` has begun, which may set attributes for `on_push`. None afterwards.
         self._greetings: Backlog | None = None
-        self._previous_ns = self._behind_since_ns = self._unchecked_bytes = self._trimmed_at_id = 0
+        self._previous_ns = self._behind_since_ns = self._unchecked_bytes = self._trimmed_at_id = self._share_bytes = 0
         #: The requests that wait for a push, oldest first.
         self.exchanges: list[LongExchange] = []
         self.lanes = [client]
@@ -171,7 +172,8 @@ class Inbox:
 
     def deliver(self, push: Push, size_bytes: int, is_during_request: bool) -> None:
         """Take one push of about this size."""
-        self._follow_session()
+        if self._session is not self._client.connection.session:
+            self._follow_session()
         arrival = Arrival(push, size_bytes, monotonic_ns())
         if self._greetings is not None:
             self._greetings.add(arrival)
@@ -205,6 +207,7 @@ class Inbox:
             self._client.connection.lose(SetupFailed(ServerError.of(push.error), "a subscription of on_connect"))
         self._unchecked_bytes += size_bytes
         if self._unchecked_bytes >= FLOOD_BYTES // 2 and not connector.is_reader:
+            self._share_bytes = 0  # the number of users may have changed
             self._check_for_flood()
 
     def _keep(self, arrival: Arrival, is_during_request: bool) -> None:
@@ -214,7 +217,9 @@ class Inbox:
                 self._trimmed_at_id = last_id
                 self.unread.discard_before(min(lane.latest_request_ns for lane in self.lanes))
             if not is_during_request and type(client.user) not in _CLASSES_THAT_ITERATE:
-                limit_bytes = min(limit_bytes, MAX_UNWANTED_BYTES // len(_INBOXES))
+                if not self._share_bytes:
+                    self._share_bytes = min(limit_bytes, MAX_UNWANTED_BYTES // len(_INBOXES))
+                limit_bytes = self._share_bytes
         self.unread.add(arrival, limit_bytes)
 
     def _follow_session(self) -> None:

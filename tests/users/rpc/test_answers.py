@@ -147,7 +147,7 @@ def test_the_next_step_after_duplicates_is_the_declaration(server, tmp_path, str
     finally:
         recorder.stop()
     check = judge(run).check("protocol")
-    assert check.verdict == (VALID if stream else INVALID)
+    assert (check.verdict, "stream=True" in check.next_step) == ((VALID, False) if stream else (INVALID, True))
 
 
 class LineCodec:

@@ -8,7 +8,7 @@ import gevent
 import pytest
 from websockets.exceptions import ConnectionClosed
 
-from swarmproof import F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
+from swarmproof import Answer, F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.records.recorder import recorder
@@ -170,6 +170,7 @@ def test_tools_have_results_errors_and_pushes():
         for expect in ("5", outputs, {"0.text": "5"}):
             assert client.call_tool("add", five, expect=expect) == outputs
         assert list(client.pushes("stream_chunk", timeout=0)) == ["a"]
+        assert client.call_tool("add", five, expect="5", answer=Answer("stream_chunk", "a")) == "a"
         client.reconnect()
         client.call_tool("book", {"send": [{"error": error}]}, allow_errors=["SOLD_OUT"])
         assert (events.good["login"], events.bad) == (2, {})
