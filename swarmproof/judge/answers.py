@@ -136,11 +136,13 @@ def _completed(findings: Iterable[Finding]) -> Iterator[Finding]:
         yield from _completed(finding.consequences)
 
 
-def _importance(finding: Finding) -> tuple[int, bool, int]:
+def _importance(finding: Finding) -> tuple[int, ...]:
     if finding.effect == VALID:
         return finding.rank, not finding.examined, _ORDER_OF_PASSES.index(finding.question)
+    # Lag only distorts times, so another flaw of the test, such as users that never connected, matters more.
+    is_lag = (finding.kind, finding.subject) == (GENERATOR_TROUBLE, LAG)
     # A fault that spared some files only limits a pass. Nothing else follows from it.
-    return finding.rank, finding.kind == UNREACHED_FILES, _ORDER.index(finding.question)
+    return finding.rank, finding.kind == UNREACHED_FILES, _ORDER.index(finding.question), is_lag
 
 
 def _answer(question: Question, findings: Sequence[Finding]) -> Answer:

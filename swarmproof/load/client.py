@@ -29,6 +29,7 @@ from swarmproof.load.connections.failover import Failover
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.connections.user_url import UserUrl
 from swarmproof.load.locust_adapter.users import never_thinks
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import (
@@ -120,6 +121,8 @@ class BaseClient:
         self._kernel_times = wants_kernel_times(user)
         self.recording = Recording.of_user(user, self.request_type, endpoint.address)
         self.failover = Failover(user, endpoint.nodes, self.recording.use_node) if endpoint.nodes else None
+        self._first_address = endpoint.address
+        self.user_url = UserUrl(self, endpoint.nodes) if getattr(user, "reads_host_again", False) else None
         self._call = Call()
         self._engines_id: Any = None  # the id of the request whose reply is being checked, if it is not in `_call`
 
@@ -132,6 +135,8 @@ class BaseClient:
             ids=self.ids,
             kernel_times=self._kernel_times,
         )
+        if endpoint.address == self._first_address or endpoint.nodes:  # a subclass may also dial other servers
+            connection.user_url = self.user_url
         if endpoint.nodes:
             connection.failover = self.failover
         return connection

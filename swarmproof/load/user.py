@@ -8,6 +8,7 @@ start, pause and stop with it.
 
 import contextlib
 import copy
+import inspect
 import logging
 import sys
 from collections.abc import Callable, Iterator, Sequence
@@ -23,8 +24,9 @@ from locust.user.wait_time import constant
 
 from swarmproof.load import options
 from swarmproof.load.calls.hooks import defines
-from swarmproof.load.client import BaseClient
+from swarmproof.load.client import BaseClient, Client
 from swarmproof.load.connections.transport import Endpoint, client_context
+from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.descriptors import raise_descriptor_limit
 from swarmproof.load.engine.loop import engine_of_this_thread
@@ -50,6 +52,7 @@ from swarmproof.load.timing.pace import Pace
 from swarmproof.load.timing.ramp_up import RampUpFreezer
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
+from swarmproof.protocols.host_forms import without_tls
 from swarmproof.records.recorder import recorder
 
 logger = logging.getLogger(__name__)
@@ -81,9 +84,26 @@ class ProtocolUser(User):
     host_option: ClassVar[str] = ""
     #: The advice in the error message when `--engine` is not supported for this class or these options.
     instead_of_engine: ClassVar[str] = "leave it out, and raise --depth, --processes or -u for more load"
+    #: Internal: whether each connection reads the user's `host`, as those of TCP and WebSocket users do.
+    reads_host_again: ClassVar[bool] = False
+    _compute_host: ClassVar[Any] = None
+
+    def __init_subclass__(cls, **keywords: Any) -> None:
+        """Set aside a method or property `host`, because Locust overwrites the attribute with --host."""
+        super().__init_subclass__(**keywords)
+        client_class = getattr(cls, "client_class", None)
+        has_one_connection = isinstance(client_class, type) and issubclass(client_class, Client)
+        cls.reads_host_again = has_one_connection and not {"tcp", "ws"}.isdisjoint(map(without_tls, cls.schemes))
+        host = inspect.getattr_static(cls, "host")
+        if cls.reads_host_again and hasattr(host, "__get__"):
+            inherited = (vars(base).get("host") for base in cls.__mro__)
+            cls._compute_host, cls.host = host, next((text for text in inherited if isinstance(text, str)), None)
 
     def __init__(self, environment: Any) -> None:
         super().__init__(environment)
+        #: The host that the client was made for, and the latest one that the script has assigned.
+        self._client_host: str | None = None
+        self._assigned_host: str | None = None
         self.client: Any = None
         self.lane_greenlet: Any = None
         self.mistake = ""
@@ -125,7 +145,31 @@ class ProtocolUser(User):
         if target.scheme not in cls.schemes:
             wanted = " or ".join(f"{scheme}://" for scheme in cls.schemes)
             raise LocalProtocolError(f"{cls.__name__} needs a host that starts with {wanted}, not {host!r}")
+        take_tls(target.path, is_secure=endpoint_of(target).tls)  # refuses a wrong parameter before the load starts
         return target
+
+    def endpoint_for_connection(self) -> Endpoint | None:
+        """Internal: return where the script wants to connect, if it says. Raises LocalProtocolError, OptionMistake."""
+        if (host := self._current_host()) is None:
+            return None
+        hide_secrets_of(host)
+        target = self._parse_target(host)
+        first = self._parse_target(self._client_host) if self._client_host else self.target(self.environment)
+        if without_tls(target.scheme) != without_tls(first.scheme):
+            raise LocalProtocolError(f"a user's host cannot change from {first.scheme}:// to {target.scheme}://")
+        return with_tls(endpoint_of(target), self.environment.parsed_options)
+
+    def _current_host(self) -> str | None:
+        lanes = (self, *self._lanes)
+        # They share the connection, so an assignment in any of them applies to all.
+        if changed := [lane.host for lane in lanes if vars(lane).get("host") != self._assigned_host]:
+            for lane in lanes:
+                lane.host = self._assigned_host = changed[0]
+        if type(self)._compute_host is None:
+            return None if self._assigned_host is None else str(self._assigned_host)
+        self.host = self._assigned_host or self.resolved_host_text(self.environment)
+        computed = self._compute_host
+        return str(computed() if callable(computed) else computed)
 
     def _make_client(self, target: Host) -> BaseClient:
         endpoint = endpoint_of(target)
@@ -135,6 +179,9 @@ class ProtocolUser(User):
 
     def separate_client(self, host: str | None = None) -> Any:
         """Give a user that never runs a new client, for `host` if given. Raises LocalProtocolError or OptionMistake."""
+        self._client_host = host
+        if host and host != self.resolved_host_text(self.environment):
+            self.host = host
         self.client = self._make_client(self._parse_target(host) if host else self.target(self.environment))
         return self.client
 
@@ -298,14 +345,18 @@ def endpoint_of(target: Host) -> Endpoint:
 
 
 def with_tls(endpoint: Endpoint, parsed_options: Any) -> Endpoint:
-    """Return the endpoint with the CA of `--tls-ca`. Raises OptionMistake."""
+    """Return the endpoint with the CA of `--tls-ca` and the TLS parameters of its URL. Raises OptionMistake."""
     ca_file: str = options.value(parsed_options, "tls_ca")
     if endpoint.tls:
         try:
             client_context(ca_file)
         except OSError as error:
             raise OptionMistake(f"--tls-ca: {ca_file!r} is not a CA certificate file ({error})") from None
-    return endpoint._replace(ca_file=ca_file)
+    try:
+        path, tls = take_tls(endpoint.path, is_secure=endpoint.tls, ca_file=ca_file)
+        return endpoint._replace(ca_file=ca_file, path=path, context=tls.context() if tls else endpoint.context)
+    except ValueError as error:
+        raise OptionMistake(str(error)) from None
 
 
 def offers_engine(user_class: type[User], parsed_options: Any = None) -> bool:

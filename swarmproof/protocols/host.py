@@ -43,7 +43,7 @@ class BadHost(LocalProtocolError, ValueError):
 
 
 class Host(NamedTuple):
-    """`scheme` as listed above; `addresses` at least one (host, port); `path` "" or "/path?query"."""
+    """`scheme` as listed above; `addresses` at least one (host, port); `path` "", "/path?query" or "?query"."""
 
     scheme: str
     addresses: list[tuple[str, int]]
@@ -86,6 +86,9 @@ def parse_host(text: str) -> Host:
             raise _bad(text, scheme, "has a #fragment, which no server ever sees")
         if path and not path.startswith("/"):
             path = f"/{path}"
+    elif scheme == "tls" and "?" in rest:
+        authority, _, query = rest.partition("?")
+        authority, path = authority.removesuffix("/"), f"?{query}"
     elif rest.endswith("/"):
         authority = rest[:-1]  # what a browser's address bar or a web form adds
     if "@" in authority:

@@ -74,7 +74,20 @@ class HostForm(NamedTuple):
                 return target  # a store's URL is complete, with its user and database
             scheme = target.scheme
         rest = target.rest if target.rest.strip("/") else self.rest
+        if scheme in ("ws", "tcp") and self.scheme in _WITHOUT_TLS:
+            rest = split_tls_query(rest)[0] if scheme == "ws" else ""
         return HostForm(scheme, target.before or self.before, target.nodes, rest)
+
+
+def split_tls_query(url: str) -> tuple[str, str]:
+    """Separate the client's TLS parameters from a WebSocket URL. Aliases such as `key` may be meant for the server."""
+    start, _, query = url.partition("?")
+    fields = query.split("&")
+    ours = [field for field in fields if field.lower().replace("-", "_").startswith(("tls_", "ssl_"))]
+    if not ours:
+        return url, ""
+    others = "&".join(field for field in fields if field not in ours)
+    return f"{start}?{others}" if others else start, "&".join(ours)
 
 
 def without_tls(scheme: str) -> str:

@@ -15,7 +15,7 @@ from time import monotonic_ns
 from typing import Any, ClassVar, Final, NamedTuple, Self
 
 import gevent
-from tenacity import Retrying, retry_if_exception_type, stop_after_attempt, wait_exponential, wait_random
+from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_exponential, wait_random
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load import options
@@ -141,12 +141,10 @@ class F00DClient(Client):
         self.retry_jitter_s: float = options.value(parsed, "f00d_retry_jitter")
         self.attempts: int = options.value(parsed, "attempts")
         self.connects_ahead = self._reuses
-        #: In a cluster, a command that one node may have applied is not sent to another.
-        self.retried: tuple[type[RequestFailure], ...] = (ConnectFailed,) if endpoint.nodes else RETRIED
         self._retrying = Retrying(
             stop=stop_after_attempt(self.attempts),
             wait=wait_exponential(multiplier=self.retry_delay_s) + wait_random(0, self.retry_jitter_s),
-            retry=retry_if_exception_type(self.retried),
+            retry=retry_if_exception(lambda error: isinstance(error, self.retried)),
             before_sleep=self._before_retry,
             sleep=gevent.sleep,
             reraise=True,
@@ -156,6 +154,11 @@ class F00DClient(Client):
         self.heads = packet_heads(self.device_id)
         self.metrics = DeviceMetrics(self.device_id)
         super().__init__(user, endpoint)
+
+    @property
+    def retried(self) -> tuple[type[RequestFailure], ...]:
+        """In a cluster, a command that one node may have applied is not sent to another."""
+        return (ConnectFailed,) if (self.user_url or self._endpoint).nodes else RETRIED
 
     def for_lane(self, user: Any) -> Self:
         lane = super().for_lane(user)

@@ -11,6 +11,7 @@ class ChatUser(WebSocketClientUser):
         ws.close()
 """
 
+import ssl
 from collections import deque
 from functools import partial
 from time import monotonic_ns
@@ -22,12 +23,13 @@ from websocket import ABNF
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
+from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.load.fleet import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.calls.json_rpc import error_object_in
 from swarmproof.records.recorder import recorder
-from swarmproof.records.run.load_kinds import NOT_RECONNECTED
+from swarmproof.records.run.load_kinds import NOT_RECONNECTED, REFUSED_CERTIFICATE
 from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.users.websocket.library_calls import LibraryCalls, stated
 
@@ -64,6 +66,8 @@ class RecordedWebSocket(websocket.WebSocket):
                 super().connect(url, **library_options)  # type: ignore[no-untyped-call]
         except Exception as error:
             failure = ConnectFailed(_reason(error, "connection failed"))
+            if isinstance(error, ssl.SSLCertVerificationError):
+                recorder.evidence.observe(REFUSED_CERTIFICATE, self._recording.class_name, failure.text)
             with unobserved():
                 self._recording.connection_attempt(begun_ns, monotonic_ns(), failure)
             self._calls.refused(self.name)
@@ -169,6 +173,10 @@ class WebSocketClient:
         `websocket.create_connection`.
         """
         url = url or self._user.host or ""
+        hide_secrets_of(url)
+        url, tls = take_tls(url, is_secure=url.lower().startswith("wss:"))
+        if tls is not None:
+            library_options["sslopt"] = {"context": tls.context(), **(library_options.get("sslopt") or {})}
         recording = Recording.of_user(self._user, "websocket", url)
         recording.breaker, recording.reserves_connect = None, True
         recorded: Any = partial(RecordedWebSocket, recording, name, calls=self._calls)

@@ -343,6 +343,7 @@ RULES: Final[dict[str, Rule]] = {
     load.RESENT_REQUEST: Rule(REPLIES, "A client repeated a request by itself", NOTED, True, ("resends", OVERLOAD)),
     load.OTHER_PROTOCOL: Rule(TEST, "A user that asked for HTTP/2 had to use HTTP/1.1", NOTED, False, ("http1",)),
     load.LATE_REPLY: Rule(REPLIES, "A reply came after its request had timed out", NOTED, True, ("failures", OVERLOAD)),
+    load.REFUSED_CERTIFICATE: Rule(TEST, "A TCP or WebSocket user refused the server's certificate", NOTED),
     load.CUT_IDS: Rule(
         TEST,
         "The server of a custom protocol returned only the low bits of request ids",

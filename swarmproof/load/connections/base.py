@@ -54,6 +54,8 @@ from swarmproof.protocols.frames import TRUNCATED
 if TYPE_CHECKING:
     import _socket
 
+    from swarmproof.load.connections.user_url import UserUrl
+
 # At close: time for replies that were under way to show themselves. Most servers close at once in answer to ours.
 DRAIN_S: Final = 0.25
 
@@ -91,7 +93,6 @@ class BaseConnection:
         "_refusal",
         "_strays",
         "_timed",
-        "_unclaimed",
         "_was_answered",
         "endpoint",
         "event_loop",
@@ -109,7 +110,9 @@ class BaseConnection:
         "timeout_ns",
         "timeout_s",
         "tls_filter",
+        "unclaimed",
         "unsent",
+        "user_url",
         "wait",
         "writing",
     )
@@ -127,6 +130,7 @@ class BaseConnection:
         self.endpoint = endpoint
         #: Changes the address of `endpoint` from one connection to the next, if there are several.
         self.failover: Failover | None = None
+        self.user_url: UserUrl | None = None
         self.timeout_s = timeout_s
         self.is_open = False
         #: Whether a request can go out without the client's `Connector`, which sets it.
@@ -156,7 +160,7 @@ class BaseConnection:
         self.writing = False  # something is kept in `unsent`
         self._refusal: str | None = None
         self._has_posted = False
-        self._unclaimed: UnclaimedErrors | None = None
+        self.unclaimed: UnclaimedErrors | None = None
 
     @property
     def label(self) -> str:
@@ -249,11 +253,15 @@ class BaseConnection:
         self._opener.open(self._dial_node, deadline_s, attempt_timeout_s, on_attempt, self.node_count)
 
     def _dial_node(self, timeout_s: float) -> None:
+        if self.user_url is not None:
+            self.user_url.apply(self)
         if self.failover is not None:
             self.endpoint = self.failover.next_endpoint(self.endpoint)
         try:
             self._dial(timeout_s)
-        except ConnectFailed:
+        except ConnectFailed as failure:
+            if self.user_url is not None:
+                self.user_url.note_failure(failure)
             self.leave_node()
             raise
 
@@ -427,8 +435,8 @@ class BaseConnection:
             reply = self._strays.further_reply(reply) or reply
         if reply.request_id is NO_REQUEST and self.on_push is not None:
             if pending and self._by_id and is_error_without_id(reply):
-                self._unclaimed = self._unclaimed or UnclaimedErrors(pending, self.on_push)
-                self._unclaimed.hold(reply, size_bytes)
+                self.unclaimed = self.unclaimed or UnclaimedErrors(pending, self.on_push)
+                self.unclaimed.hold(reply, size_bytes)
             else:
                 self.on_push(reply, size_bytes, follows_reply or oldest is not None)
             return None
@@ -483,10 +491,10 @@ class BaseConnection:
         pending, self._pending = self._pending, {}
         self.is_ready, self.session.ended_by = False, oldest or failure
         self._dispose()
-        if self._unclaimed is not None:
-            if errors := list(filter(None, map(self._unclaimed.claim, pending))):
+        if self.unclaimed is not None:
+            if errors := list(filter(None, map(self.unclaimed.claim, pending))):
                 oldest = oldest or ConnectionLost(f"{failure}, after {errors[0]}")
-            self._unclaimed.close()
+            self.unclaimed.close()
         if self.session.on_end is not None:
             self.session.on_end(self.session)
         self._fail_all(pending, failure, oldest)

@@ -206,7 +206,7 @@ class Connection(ExchangingConnection):
             if wait_ns > 0:
                 self._start_timer(wait_ns)
                 return
-            if self._unclaimed is not None and (error := self._unclaimed.claim(request_id)):
+            if self.unclaimed is not None and (error := self.unclaimed.claim(request_id)):
                 self._cancel(request_id, call)
                 call.fail(request_id, error)
                 continue

@@ -19,7 +19,7 @@ import gevent.socket
 from gevent import Timeout
 
 from swarmproof.load.connections.dialling import connect_to, connect_to_any
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.load.recording.failures import CertificateRefused, ConnectFailed
 from swarmproof.protocols.host import format_address
 from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
 
@@ -60,7 +60,7 @@ class Endpoint(NamedTuple):
     subprotocols: tuple[str, ...] = ()
     compression: bool = False
     max_message_bytes: int = MAX_MESSAGE_BYTES
-    #: In place of `ca_file`, for a client certificate.
+    #: In place of `ca_file`, for a client certificate or less verification.
     context: ssl.SSLContext | None = None
     #: All addresses of a host that lists several.
     nodes: tuple[tuple[str, int], ...] = ()
@@ -198,7 +198,7 @@ def dial(
             connected, sock = sock, None
             return connected, tls
     except ssl.SSLCertVerificationError as error:
-        raise ConnectFailed(f"TLS certificate refused: {error.verify_message}") from None
+        raise CertificateRefused(f"TLS certificate refused: {error.verify_message}") from None
     except ssl.SSLError as error:
         raise ConnectFailed(
             f"TLS handshake failed: {_TLS_REASONS.get(error.reason, error.reason) or 'closed'}"

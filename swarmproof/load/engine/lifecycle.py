@@ -78,7 +78,7 @@ class Lifecycle(ExchangingConnection):
             kernel_times=given.kernel_times,
         )
         self.on_push = given.on_push
-        self.failover = given.failover
+        self.failover, self.user_url = given.failover, given.user_url
         self.client: Any = client
         self.recording = client.recording
         self.wanted = Event()  # set while a slot is ready and there is no connection

@@ -5,6 +5,7 @@
     ├── ReplyTimeout       nothing came in time
     ├── ConnectionLost     the stream ended while the request was under way
     ├── ConnectFailed      there was no connection to send it on
+    │   ├── CertificateRefused  the server's certificate failed verification
     │   ├── SessionRefused the server ended it during its protocol's handshake, as after a wrong token
     │   └── SetupFailed    there was one, but its `on_connect` failed
     ├── ServerRefused      the server answered, and said no
@@ -69,6 +70,10 @@ class ConnectionLost(RequestFailure):
 
 class ConnectFailed(RequestFailure):
     """No connection could be made: the request was never sent."""
+
+
+class CertificateRefused(ConnectFailed):
+    """The server's certificate failed verification."""
 
 
 class SessionRefused(ConnectFailed):

@@ -88,7 +88,7 @@ def parse_store_host(text: str, hidden_password: str = "", tls_ca: str = "") -> 
         raise BadHost(f"host {shown!r} has a #fragment, which no server ever sees; write %23 for a # in a value")
     addresses = parse_addresses(parts.nodes, shown, example, default_port(parts.scheme))
     try:
-        parameters = _parameters(parts.query)
+        parameters = parse_parameters(parts.query)
         for (alias, value), name in scheme_of(scheme).parameter_aliases.items():
             if parameters.get(alias) == value:
                 parameters[name] = _given_once("", parameters, name, alias)
@@ -115,7 +115,7 @@ def _split(text: str) -> _Parts:
     return _Parts(scheme, login, nodes, slash + path, mark + query)
 
 
-def _parameters(query: str) -> dict[str, str]:
+def parse_parameters(query: str) -> dict[str, str]:
     """A + stays a +, as in libpq: it is more often part of a password than a space."""
     found = {}
     for field in filter(None, query[1:].split("&")):

@@ -29,7 +29,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNO
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
-from swarmproof.records.run.load_kinds import UNRETURNED_IDS
+from swarmproof.records.run.load_kinds import REFUSED_CERTIFICATE, UNRETURNED_IDS
 from swarmproof.records.run.observations import Observation
 
 #: A request name that failed less often is a rare task or a one-off URL.
@@ -39,7 +39,11 @@ REPEATED: Final = 3
 _CHANCE: Final = 0.001
 #: An error can be a whole page.
 _ERROR_CHARS: Final = 160
-_REMEDIES: Final = {UNRETURNED_IDS: NARROW_IDS}
+_REMEDIES: Final = {
+    REFUSED_CERTIFICATE: "add ?tls_ca=FILE to `host` to trust the certificate, tls_check_hostname=false if it has "
+    "another name, or tls_verify=false to accept any",
+    UNRETURNED_IDS: NARROW_IDS,
+}
 
 #: By request name, the number of each outcome.
 _Requests = Mapping[str, Sequence[int]]
