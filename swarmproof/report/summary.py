@@ -19,7 +19,7 @@ from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.kinds import NEVER_WORKED
-from swarmproof.judge.observations.rules import LATE_RECOVERY
+from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_FAILOVER
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.phases import DEADLINE, FAULTS
@@ -270,4 +270,6 @@ class _Writer:
     def _is_too_short(self) -> bool:
         phases = self._contents.info.phases
         is_open = self._answers[RECOVERY].value is Value.UNKNOWN
+        if any(found.kind == NO_FAILOVER for found in self._answers[RECOVERY].findings):
+            return False  # waiting longer for the victim would show no failover
         return is_open and bool(phases) and phases[-1].name in (FAULTS, DEADLINE)
