@@ -136,7 +136,7 @@ def test_stock_users_beside_ours_are_in_rows_and_thresholds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, processes: tuple[str, ...]
 ) -> None:
     limits = ("--threshold", "p99 < 50ms; p50{GET /slow} > 90ms; p50{own thing} > 1.2s")
-    limits += ("--tolerate", "failures")
+    limits += ("--tolerate", "failures{GET /missing}")
     with pages() as address, ServerProcess("envelope") as server:
         monkeypatch.setenv("PAGES", address)
         monkeypatch.setenv("ENVELOPE", f"tcp://127.0.0.1:{server.address[1]}")
