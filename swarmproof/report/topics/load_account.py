@@ -9,6 +9,7 @@ from swarmproof.judge.checks.load.account import ClassLoad, WorkerLoad, classes_
 from swarmproof.judge.checks.load.connections import connection_figures, describe_connections
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.records.measurements.evidence import USERS_DIED
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.roles import Role
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
@@ -48,7 +49,7 @@ def connections_summary(contents: Contents) -> str:
 
 
 def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
-    """Yield a label and a text for each user class and worker."""
+    """Yield a label and a text for each user class, node and worker."""
     classes, workers = _account(contents)
     for name, asked, started, finished, gave_up, tasks, succeeded, failed in map(_class_row, classes):
         users = f"{asked} asked for, {started} started, {finished} finished, {gave_up} gave up"
@@ -56,6 +57,8 @@ def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
     for row in classes:
         if (connections := row.recorded.connections).opened:
             yield "users", f"{row.name}: {describe_connections(connections, len(connections.drops))}"
+    for address, succeeded, failed in _node_rows(classes):
+        yield "node", f"{address}: requests: {succeeded} succeeded, {failed} failed"
     for name, _, counted, held in map(_worker_row, workers):
         yield "worker", f"{name}: requests: {counted} counted by Locust, {held} in the records"
 
@@ -72,6 +75,7 @@ def account_tables(contents: Contents) -> dict[str, Any]:
         "class_columns": _CLASS_COLUMNS,
         "classes": list(map(_class_row, classes)),
         "tasks": tasks,
+        "nodes": _node_rows(classes),
         "connections": [
             (name, *(count(row[key]) for key in ("opened", "peak", "held", "dropped", "abandoned")))
             for name, row in figures.items()
@@ -107,6 +111,15 @@ def _sampled(seconds: list[int], missing: Counter[int]) -> list[int]:
 def _class_row(row: ClassLoad) -> tuple[str, ...]:
     users = row.asked, row.recorded.started, row.finished, row.gave_up.total()
     return row.name, *map(count, (*users, sum(row.tasks_run.values()), row.succeeded, row.failed))
+
+
+def _node_rows(classes: list[ClassLoad]) -> list[tuple[str, str, str]]:
+    succeeded, failed = Counter[str](), Counter[str]()
+    for user_class in classes:
+        for address, counts in user_class.recorded.nodes.items():
+            succeeded[address] += counts[OK]
+            failed[address] += counts[FAILED] + counts[UNKNOWN]
+    return [(address, count(succeeded[address]), count(failed[address])) for address in succeeded]
 
 
 def _worker_row(row: WorkerLoad) -> tuple[str, str, str, str]:

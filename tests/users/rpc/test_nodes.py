@@ -12,6 +12,7 @@ from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.protocol_client import open_client
 from tests.load.in_process import in_process
+from tests.locustfiles.runs import run_locust
 from tests.users.rpc.scripted_server import ScriptedServer
 
 NOT_LEADER = 421
@@ -27,7 +28,7 @@ class Node(ScriptedServer):
     def _replies(self, method, params, methods, send):
         if method == "leader":
             return [{"result": self.leader == self.address}]
-        if method == "put" and self.leader != self.address:
+        if method in ("put", "private") and self.leader != self.address:
             return [{"error": {"code": NOT_LEADER, "message": "not the leader", "data": self.leader}}]
         if method == "put":
             self.stored += params
@@ -141,3 +142,37 @@ def test_a_reader_moves_on_after_a_failed_read_and_is_not_counted(nodes):
                 client.call("fail", [1])
     assert [node.connections for node in nodes[:2]] == [[["login", "fail"]]] * 2
     assert not recorder.evidence.load.classes["Guest"].nodes
+
+
+LEDGER = """
+from locust import constant, task
+from swarmproof import JsonRpcUser, Ledger
+
+notes = Ledger("notes", read=lambda client: client.call("private")[{lost}:])
+
+class Writer(JsonRpcUser):
+    wait_time = constant(0.1)
+
+    def on_connect(self):
+        self.client.call("login", ["right"])
+
+    def leader_hint(self, error):
+        return error.code == 421 and error.data["data"]
+
+    @task
+    def put(self):
+        with notes.write() as ref:
+            self.client.call("put", [ref], expect=ref)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("nodes", "lost"), [("ws", 0), ("tcp", 1)], indirect=["nodes"])
+def test_a_ledger_and_its_reader_follow_the_leader(nodes, lost, tmp_path):
+    elect(nodes, nodes[1].address)
+    (script := tmp_path / "notes.py").write_text(LEDGER.format(lost=lost))
+    options = ("--host", host_of(nodes), "--depth", "3", "--stop-timeout", "5")
+    result = run_locust(str(script), tmp_path, *options, users=3, seconds=3)
+    checks = {check["name"]: check["evidence"] for check in result.run.read_json("verdict.json")["checks"]}
+    assert (checks["ledger notes"]["acknowledged"], checks["ledger notes"]["lost"]) == (len(nodes[1].stored), lost)
+    assert (result.exit_code, result.errors) == (lost, {}), result.log
