@@ -19,6 +19,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.field import cluster
 from tests.field.application import PORT, Application
 from tests.field.applications import APPLICATIONS
 from tests.field.capture import Capture
@@ -60,6 +61,7 @@ def cases() -> dict[str, Case]:
     for application in APPLICATIONS:
         found += [Case(application, API if application.api else LEDGER, how) for how in (LOSS, KILLED, HEALTHY)]
         found += [case for how in (KILLED, HEALTHY) if (case := Case(application, STOCK, how)).locustfile.exists()]
+    found += [Case(cluster.APPLICATION, LEDGER, how) for how in (KILLED, cluster.PAUSED)]
     return {case.name: case for case in found}
 
 
@@ -140,6 +142,8 @@ def run(case: Case, package: Path) -> Result:
     os.environ.update(PACKAGE=str(package), PORT=str(PORT), EXAMPLES=str(HERE.parents[1] / "examples"))
     os.environ["PATH"] = f"{package}/bin:{os.environ['PATH']}"
     _shell(f"ip link set lo up; mkdir data; {application.setup}")
+    if application is cluster.APPLICATION:
+        return cluster.run(case.condition, _swarmproof)
     Path("start").write_text(_START.format(restore=application.restore, start=application.start))
     Path("start").chmod(0o755)
     if case.condition == HEALTHY:
