@@ -451,6 +451,7 @@ SCENES["measurements"] = Scene(
 
 #: Commands that no scene executes, and who does, or why nobody does.
 ELSEWHERE = {
+    "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
     "swarmproof capacity locustfile.py --host http://127.0.0.1:8080 --threshold 'p99 < 200ms'": "minutes; "

@@ -388,7 +388,7 @@ class BaseConnection:
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
 
-    def streams(self, as_push: AsPush) -> Streams:
+    def reply_streams(self, as_push: AsPush) -> Streams:
         """Return the requests of the open connection that may have several replies."""
         if self._strays.streams is None:
             self._strays.streams = Streams(self._strays.number_of, as_push)

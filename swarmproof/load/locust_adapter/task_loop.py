@@ -54,7 +54,8 @@ class TaskLoop(DefaultTaskSet):
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
         task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
-        function, runs = None, _UNRECORDED.task_runs[""]  # the last plain task, and its count
+        function: Any = None  # the last plain task, whose count is `runs`
+        runs = _UNRECORDED.task_runs[""]
         while True:
             if task is not function and type(task) is FunctionType and life.tasks:
                 function, runs = task, life.task_runs[task.__qualname__]
