@@ -46,7 +46,7 @@ def rows(seconds: int) -> dict[str, list[str]]:
     for name, requests in traffic.ROWS.items():
         commands[requests.title] = ["-m", "benchmarks.http_traffic", f"--rows={name}", *once]
     commands["gRPC"] = ["-m", "benchmarks.grpc_calls", *once]
-    commands["JSON-RPC"] = ["-m", "benchmarks.rpc_calls", *once]
+    commands["JSON-RPC"] = ["-m", "benchmarks.rpc_calls", "--subscribers=0", *once]
     commands["event streams"] = ["-c", _STREAMS, str(seconds)]
     return commands
 

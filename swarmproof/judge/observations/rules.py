@@ -40,6 +40,7 @@ FAILED_CLASS: Final = "class never worked"
 FAILED_NAME: Final = "request never worked"
 STOPPED_USERS: Final = "users gave up"
 FEWER_USERS: Final = "fewer users"
+ABANDONED_NODE: Final = "abandoned node"
 UNRUNNABLE_TASK: Final = "task cannot run"
 UNRECORDED_WORKER: Final = "unrecorded worker"
 DROPPED_CONNECTION: Final = "dropped connection"
@@ -593,6 +594,14 @@ RULES: Final[dict[str, Rule]] = {
         "Fewer users than that were missing, users stopped without any work, or a ramp fell short by over a tenth",
         NOTED,
         tolerances=("early-end",),
+    ),
+    ABANDONED_NODE: Rule(
+        RECOVERY,
+        "A node of the host's list that had no fault failed requests, and served none for the rest of the load",
+        NOTED,
+        tolerances=("failures", OVERLOAD),
+        next_step="see that node's log; if only the leader may answer, define `leader_hint` in the user class",
+        names_subjects=True,
     ),
     UNRUNNABLE_TASK: Rule(
         TEST,

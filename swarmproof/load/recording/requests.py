@@ -104,7 +104,7 @@ class Recording:
             self._tallies = {}
 
     def _count_for_node(self, outcome: int) -> None:
-        recorder.evidence.load.classes[self.class_name].nodes[self.node][outcome] += 1
+        recorder.evidence.load.classes[self.class_name].count_for_node(self.node, outcome, monotonic_ns())
 
     def _record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int) -> None:
         recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome)

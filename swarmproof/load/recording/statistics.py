@@ -126,18 +126,19 @@ class Tally:
             for _ in range(counts.pop(0) if counts else 1):
                 recorder.latency.record(self.operation, intended_ns, call_ns, return_ns)
                 responses_ns.append(return_ns - intended_ns)
-        self._count_for_class(len(responses_ns))
+        if responses_ns:
+            self._count_for_class(len(responses_ns), return_ns)
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum
             self._environment.stats.log_request(self.request_type, self.name, response_ns / NS_PER_MS, length)
         return len(responses_ns)
 
-    def _count_for_class(self, successes: int) -> None:
+    def _count_for_class(self, successes: int, last_ns: int) -> None:
         if self._class_name and successes:
             account = recorder.evidence.load.classes[self._class_name]
             account.count_request(self.operation, OK, successes)
             if self._node:
-                account.nodes[self._node][OK] += successes
+                account.count_for_node(self._node, OK, last_ns, successes)
 
     def parts(self) -> Iterator[None]:
         """Hand on all that was added. The lists stay the same objects, and take what is added between the parts."""
@@ -157,7 +158,7 @@ class Tally:
         successes = len(returned) if counts is None else int(counts.sum())
         lengths_sum += self.length * successes
         yield from recorder.latency.record_runs_in_parts(self.operation, intended, call, returned, counts)
-        self._count_for_class(successes)
+        self._count_for_class(successes, int(returned[-1]))
         yield
         statistics = self._environment.stats
         entries = (statistics.total, statistics.entries[(self.name, self.request_type)])

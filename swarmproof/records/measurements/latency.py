@@ -351,6 +351,14 @@ class LatencyStore:
                     found[at_s] += outcomes[FAILED]
         return found
 
+    def failed_pushes(self) -> Counter[int]:
+        """Count, by second, the failures in the rows of pushes that the figures of all requests leave out."""
+        found: Counter[int] = Counter()
+        for name in set(self.rows_in(Role.PUSH)).difference(self._names(None)):
+            if self.outcomes(name)[FAILED]:
+                found.update({at_s: outcomes[FAILED] for at_s, _, outcomes in self.counts_by_second(name)})
+        return found
+
     def seconds(self, operation: str | None = None) -> list[int]:
         """The monotonic seconds in which something ended, of one operation or of all."""
         names = [operation] if operation is not None else self.operations()

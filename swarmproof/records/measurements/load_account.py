@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.connection_account import ConnectionAccount
 from swarmproof.records.measurements.latency_recorder import NO_RESPONSE, OK, OUTCOMES
 
@@ -69,6 +70,14 @@ class ClassAccount:
     connections: ConnectionAccount = field(default_factory=ConnectionAccount)
     #: As `requests`, by the address that they were sent to. Only for a host that lists several.
     nodes: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(OUTCOMES)))
+    #: By address, the monotonic second of its last success, and of its last failure.
+    node_success_s: Counter[str] = field(default_factory=Counter)
+    node_failure_s: Counter[str] = field(default_factory=Counter)
+
+    def count_for_node(self, address: str, outcome: int, at_ns: int, count: int = 1) -> None:
+        self.nodes[address][outcome] += count
+        seconds = self.node_success_s if outcome == OK else self.node_failure_s
+        seconds[address] = max(seconds[address], at_ns // NS_PER_S)
 
     def add_node(self, address: str) -> None:
         self.nodes.setdefault(address, [0] * len(OUTCOMES))
@@ -88,6 +97,8 @@ class ClassAccount:
             "unrunnable": sorted(self.unrunnable),
             "requests": dict(self.requests),
             "nodes": dict(self.nodes),
+            "node_success_s": dict(self.node_success_s),
+            "node_failure_s": dict(self.node_failure_s),
             "raised_calls": self.raised_calls,
             "start_requests": sorted(self.start_requests),
             "connections": self.connections.to_plain(),
@@ -108,6 +119,9 @@ class ClassAccount:
             for name, counts in plain.get(key, {}).items():
                 for outcome in OUTCOMES:
                     totals[str(name)][outcome] += int(counts[outcome])
+        for key, seconds in (("node_success_s", self.node_success_s), ("node_failure_s", self.node_failure_s)):
+            for address, second in plain.get(key, {}).items():
+                seconds[str(address)] = max(seconds[str(address)], int(second) + shift_s)
         self.raised_calls += int(plain.get("raised_calls", 0))
         self.start_requests.update(map(str, plain.get("start_requests", ())))
         self.connections.add(plain.get("connections", {}), shift_s)

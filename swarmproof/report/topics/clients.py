@@ -42,6 +42,8 @@ def _requests_text(contents: Contents, replies: Value) -> str:
         parts[0] += " after the warm-up"
     attempts, raised = contents.latency.count_in(Role.CONNECT, FAILED), contents.raised_calls
     besides = {some(attempts, "connection attempt"): attempts, f"{some(raised, 'call')} that raised an error": raised}
+    pushes = contents.latency.failed_pushes().total()
+    besides[some(pushes, "pushed message")] = pushes
     if others := " and ".join(text for text, number in besides.items() if number):
         parts[0] += f" (besides {others})"
     if total.unknown:

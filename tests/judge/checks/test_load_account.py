@@ -7,7 +7,7 @@ from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.observations import rules
 from swarmproof.records.measurements.latency import FAILED
 from tests.judge.outages.test_impact import Load, between
-from tests.judge.outages.test_reconnects import CALL, DIAL, Session
+from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
 
 
 def kinds(case):
@@ -97,3 +97,17 @@ def test_tasks_without_requests_are_listed(successes, lines):
 
 def test_a_client_may_record_only_its_failed_connection_attempts():
     assert kinds(Session(faults=()).at(CALL, range(25)).at(DIAL, range(25), FAILED).case()) == []
+
+
+@pytest.mark.parametrize(("success_s", "expected"), [(1004, [rules.ABANDONED_NODE]), (1024, [])])
+def test_a_node_that_users_left_after_a_failure_is_named(success_s, expected):
+    times = {"node_success_s": {"a:1": 1024, "b:1": success_s}, "node_failure_s": {"b:1": 1009}}
+    buyers = {"started": 4, "nodes": {"a:1": [200, 0, 0, 0], "b:1": [50, 2, 0, 0]}, **times}
+    assert kinds(with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)) == expected
+
+
+@pytest.mark.parametrize(("failures", "holds"), [([], True), (range(25), False)])
+def test_failed_pushes_count_in_the_ratio_of_all_requests(failures, holds):
+    load = Session(faults=()).at(CALL, range(25)).at(TICK, range(25)).at(TICK, failures, FAILED)
+    assert TICK in load.evidence.intervals
+    assert verdict_of(load.case(fail_ratio="< 1%")).check("thresholds").evidence["results"][0]["holds"] is holds

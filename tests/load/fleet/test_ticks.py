@@ -70,6 +70,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         store=None,
         loading=Loading(environment, lambda _: part("records")),
         _workers=SimpleNamespace(look=lambda: None, lost=set()),
+        _ending=SimpleNamespace(note_target=lambda: None),
         _progress=SimpleNamespace(write=lambda line: None),
         timer=SimpleNamespace(has_started=True),
         start_ns=0,

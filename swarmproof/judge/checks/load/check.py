@@ -18,6 +18,7 @@ from swarmproof.judge.checks.load.account import (
 from swarmproof.judge.checks.load.connections import connection_figures, observations_of_connections
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.judge.checks.load.failed_load import FailedLoad
+from swarmproof.judge.checks.load.nodes import Nodes
 from swarmproof.judge.observations.rules import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
@@ -45,6 +46,7 @@ def check(case: Case) -> Check | None:
         return None
     latency = case.latency or LatencyStore()
     classes, workers = classes_of(latency), workers_of(latency, case.info.load)
+    nodes = Nodes(case, classes)
     observations = (
         *_of_workers(case, workers),
         *_of_tasks(classes),
@@ -52,6 +54,7 @@ def check(case: Case) -> Check | None:
         *_of_users(classes),
         *observations_of_connections(latency),
         *(() if case.info.load.used_up_feeds else _of_unused_users(classes)),
+        *nodes.observations(),
         *observations_of_load(case),
         *_of_ramp(case, classes, workers),
     )
@@ -64,7 +67,7 @@ def check(case: Case) -> Check | None:
         describe_load(classes, workers, case.info.load) or "the run has no account of its users",
         evidence,
         examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
-        not_checked=tuple(_never_ran(classes)),
+        not_checked=(*_never_ran(classes), *nodes.unchecked()),
         observations=observations,
     )
 

@@ -34,6 +34,8 @@ class Samples:
     refusals: Mapping[int, int]
     #: For the `fail_ratio` of all requests: the calls that raised without being reported, by second.
     raised: Mapping[int, int]
+    #: The same for pushes that failed, such as the error that ends a stream of replies.
+    failed_pushes: Mapping[int, int]
 
     @classmethod
     def of(cls, store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> "Samples | None":
@@ -45,7 +47,8 @@ class Samples:
         refusals: Mapping[int, int] = store.final_refusals() if counts_refusals else {}
         counts_raised = limit.operation is None and limit.metric == "fail_ratio"
         raised: Mapping[int, int] = store.evidence.raised_calls(*UNREPORTED) if counts_raised else {}
-        return cls(store, limit, stretches, load, info, request, refusals, raised)
+        pushes: Mapping[int, int] = store.failed_pushes() if counts_raised else {}
+        return cls(store, limit, stretches, load, info, request, refusals, raised, pushes)
 
     def within(self, *stretches: Stretch) -> "Samples":
         return replace(self, stretches=stretches)
@@ -79,7 +82,7 @@ class Samples:
 
     def fail_ratio(self, further: int = 0, *, among_successes: int = 0) -> float | None:
         """Return the share of failures, supposing that `further` calls and some recorded successes had failed too."""
-        further += self.total_of(self.refusals) + self.total_of(self.raised)
+        further += self.total_of(self.refusals) + self.total_of(self.raised) + self.total_of(self.failed_pushes)
         total = sum(self.outcomes) + further - self.untimed
         return min((self.outcomes[1] + further + among_successes) / total, 1.0) if total else None
 

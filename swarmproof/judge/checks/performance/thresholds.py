@@ -198,6 +198,8 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
         yield f"including {plural(refused, 'failed connection attempt')} after which none succeeded"
     if raised := samples.total_of(samples.raised):
         yield f"including {plural(raised, 'unreported call')} that raised an exception"
+    if pushes := samples.total_of(samples.failed_pushes):
+        yield f"including {plural(pushes, 'pushed message')} that failed"
     if sends := samples.sends:
         yield f"leaving out {plural(sends, 'send')} without a reply"
     excluded = 0 if limit.metric == "max" else 1 - (limit.percent or 99.0) / 100
