@@ -160,6 +160,7 @@ MOVED = {
     "swarmproof.load._metrics": "swarmproof.load.metrics",
     "swarmproof.load.connections._http2": "swarmproof.load.connections.http2",
     "swarmproof.load.connections._multiplexer": "swarmproof.load.connections.multiplexer",
+    "swarmproof.load.connections.exchange": "swarmproof.load.connections.base",
     "swarmproof.load.fleet._attachment": "swarmproof.load.fleet.attachment",
     "swarmproof.load.fleet._conclusion": "swarmproof.load.fleet.conclusion",
     "swarmproof.load.fleet._distributed": "swarmproof.load.fleet.distributed",

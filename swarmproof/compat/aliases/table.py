@@ -187,7 +187,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "RECOVERY_BOUND_S": "judge.outages.deadline",
     },
     "judge.transactions.version_orders": {"smallest_proof": "judge.transactions.order_search"},
-    "load.connections.base": {"ConnectionLife": ":BaseConnection", "Sender": ":BaseConnection"},
+    "load.connections.base": _in(":BaseConnection", "ConnectionLife ExchangingConnection Sender"),
     "load.engine.connection": {"Exchange": ":EngineConnection"},
     "load.engine.fast_path": {"Express": ":FastPath"},
     "load.engine.lifecycle": {"ExchangeLife": ":Lifecycle", **_in(_ADAPTERS, "live new_exchange")},

@@ -5,6 +5,7 @@
 
     open()      dials anew with a fresh session; callers that come meanwhile share its luck
     send()      to the kernel at once; what it does not take is kept and sent as soon as it does. Nobody waits
+    exchange()  sends a request, and waits until a subclass wakes the caller with the reply or a failure
     the end     the server closes, something goes wrong (`_break`), or the user says goodbye (`close`) and listens a
                 moment longer for what the server still has to say
 """
@@ -15,7 +16,7 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
 import gevent
-from gevent import get_hub
+from gevent import get_hub, getcurrent
 from gevent.event import Event
 from greenlet import greenlet
 
@@ -72,11 +73,12 @@ AFTER_MALFORMED: Final = "connection dropped: another reply on it could not be r
 class BaseConnection:
     """A connection to `endpoint` that comes back. What is under way is in `_pending`, by request id, oldest first."""
 
-    # Slots, here and in all heirs: with thousands of connections what counts is how much memory each of them touches
+    # Slots, here and in all subclasses: with thousands of connections what counts is how much memory each of them touches
     # in a round trip, and a dictionary of sixty attributes is spread over forty cache lines.
     __slots__ = (
         "_answered_call_ns",
         "_by_id",
+        "_corked",
         "_gone",
         "_has_posted",
         "_id",
@@ -86,6 +88,7 @@ class BaseConnection:
         "_new_session",
         "_now",
         "_opener",
+        "_out",
         "_output",
         "_pending",
         "_receive",
@@ -93,6 +96,7 @@ class BaseConnection:
         "_refusal",
         "_strays",
         "_timed",
+        "_timer_runs",
         "_was_answered",
         "endpoint",
         "event_loop",
@@ -160,6 +164,9 @@ class BaseConnection:
         self.writing = False  # something is kept in `unsent`
         self._refusal: str | None = None
         self._has_posted = False
+        self._out: list[bytes] = []  # what callers send while it is corked
+        self._corked = False
+        self._timer_runs = False
         self.unclaimed: UnclaimedErrors | None = None
 
     @property
@@ -205,14 +212,10 @@ class BaseConnection:
         is_broken = self.session.error is not None or isinstance(self.session.ended_by, UserCodeRaised | SetupFailed)
         return self._answered_call_ns >= at_ns and not is_broken
 
-    # -- what an heir defines --------------------------------------------------------------------------------------
+    # -- what a subclass defines -----------------------------------------------------------------------------------
 
-    def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
-        """Send `data` and wait for the reply with `request_id`; only while open, `call` is the caller's own.
-
-        Sets `call.call_ns` before the first byte and `call.return_ns` when the reply is there (or the wait is
-        over). Raises ReplyTimeout, ConnectionLost, CheckFailed (the stream became unreadable).
-        """
+    def _start_timer(self, delay_ns: int) -> None:
+        """Start checking for timeouts, first after `delay_ns`. Sets `_timer_runs`."""
         raise NotImplementedError
 
     def watch_writing(self, wanted: bool) -> None:
@@ -378,6 +381,39 @@ class BaseConnection:
         request_id = self._id = (self._id + self._id_step) & self._id_mask
         return request_id
 
+    def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
+        """Send `data` and wait for the reply with `request_id`; only while open, `call` is the caller's own.
+
+        Sets `call.call_ns` before the first byte and `call.return_ns` when the reply is there (or the wait is
+        over). Raises ReplyTimeout, ConnectionLost, CheckFailed (the stream became unreadable).
+        """
+        if self.unsent and len(self.unsent) > MAX_UNSENT_BYTES:
+            self._wait_until_sent()
+        if not self.is_open:
+            raise ConnectionLost(CLOSED_BY_SERVER)
+        pending = self._pending
+        call.greenlet = getcurrent()
+        call.request_id = request_id
+        call.error = None
+        pending[request_id] = call
+        call.call_ns = monotonic_ns()
+        if not self._timer_runs:
+            self._start_timer(self.timeout_ns)
+        try:
+            if self._corked:
+                self._out.append(data)
+            else:
+                self.send(data)
+            self.wait()
+        except BaseException:  # killed, or the caller's own gevent.Timeout
+            call.greenlet = None
+            call.return_ns = monotonic_ns()
+            self._cancel(request_id, call)
+            raise
+        if call.error is not None:
+            raise call.error
+        return call.reply
+
     def post(self, request_id: Any, data: bytes) -> None:
         """Send `data` that need not be answered (a reply to it is ignored). Raises ConnectionLost."""
         if len(self.unsent) > MAX_UNSENT_BYTES:
@@ -400,7 +436,10 @@ class BaseConnection:
 
     def _send_with_others(self, data: bytes) -> None:
         """Send this, together with what others send in the same moment where that is possible."""
-        self.send(data)
+        if self._corked:
+            self._out.append(data)
+        else:
+            self.send(data)
 
     def _cancel(self, request_id: Any, call: Any) -> None:
         """Nobody waits any more for the reply to this request."""

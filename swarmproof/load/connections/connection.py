@@ -20,9 +20,8 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.connections.base import AFTER_TIMEOUT, DRAIN_S, MAX_UNSENT_BYTES
+from swarmproof.load.connections.base import AFTER_TIMEOUT, DRAIN_S, MAX_UNSENT_BYTES, BaseConnection
 from swarmproof.load.connections.call import Call, fail_all
-from swarmproof.load.connections.exchange import ExchangingConnection
 from swarmproof.load.connections.opening import loss, tls_loss
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import TlsFilter
@@ -42,7 +41,7 @@ PING_TIMEOUT: Final = "ping timeout: the server stopped sending pings"
 _READ, _WRITE = 1, 2  # libev's event mask
 
 
-class Connection(ExchangingConnection):
+class Connection(BaseConnection):
     """A connection to `endpoint` that comes back: each `open` dials anew with a fresh session.
 
     `timeout_s` bounds the wait for each reply. With `kernel_times` the kernel says when one came, if it can. Used by

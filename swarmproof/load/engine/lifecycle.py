@@ -16,9 +16,8 @@ from gevent.event import Event
 from gevent.lock import BoundedSemaphore
 
 from swarmproof.load.client import Client
-from swarmproof.load.connections.base import DRAIN_S
+from swarmproof.load.connections.base import DRAIN_S, BaseConnection
 from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.exchange import ExchangingConnection
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import TlsFilter
 from swarmproof.load.engine.descriptors import BY_DESCRIPTOR, through_tls
@@ -40,7 +39,7 @@ MAX_DIALLING: Final = 128
 dialling = BoundedSemaphore(MAX_DIALLING)
 
 
-class Lifecycle(ExchangingConnection):
+class Lifecycle(BaseConnection):
     """Base of `swarmproof.load.engine.connection.EngineConnection`, which has the requests and replies."""
 
     #: What a record says that could not be sent because there was no connection.
