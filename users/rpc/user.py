@@ -33,12 +33,9 @@ class RpcClient(CallClient):
     def __init__(self, user: "RpcUser", endpoint: Endpoint) -> None:
         self.ids = SmallIds()  # type: ignore[misc]
         if hurries(user) and not endpoint.compression:
-            self.connection_class = self._batched_connection_class(user, endpoint)
+            self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
         self._has_check = type(user).check is not RpcUser.check
-
-    def _batched_connection_class(self, user: "RpcUser", endpoint: Endpoint) -> type[BatchedConnection]:
-        return BatchedConnection
 
     def _codec(self) -> MessageCodec:
         raise NotImplementedError

@@ -1,13 +1,20 @@
 """A connection for load without think time, whose requests leave together with those of other connections."""
 
 from time import monotonic_ns
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from gevent import getcurrent
 
 from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.connection import Connection
+from swarmproof.load.connections.connection import RECV_BYTES, Connection
+from swarmproof.load.connections.opening import loss
+from swarmproof.load.connections.session import Session
+from swarmproof.load.connections.transport import TlsFilter
+from swarmproof.load.recording.failures import ConnectionLost
 from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
+
+if TYPE_CHECKING:
+    import _socket
 
 
 class BatchedConnection(Connection):
@@ -18,6 +25,13 @@ class BatchedConnection(Connection):
     def _reset(self) -> None:
         super()._reset()
         self._departures = departures_of_this_thread()
+
+    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+        super()._start(raw, tls, session)
+        has_shortcut = type(session).read_single_reply is not Session.read_single_reply
+        if has_shortcut and tls is None and not self.kernel_times:
+            self._readable.stop()
+            self._readable.start(self._read_single_reply)
 
     def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
         if self.unsent or not self.is_open:
@@ -49,6 +63,30 @@ class BatchedConnection(Connection):
         if call.error is not None:
             raise call.error
         return call.reply
+
+    def _read_single_reply(self) -> None:
+        """Read, match and wake in one function, if the socket has exactly one awaited reply."""
+        recv = self._recv
+        try:
+            data = recv(RECV_BYTES)
+        except BlockingIOError:
+            return
+        except OSError as error:
+            self._break(ConnectionLost(loss(error)))
+            return
+        reply = self.session.read_single_reply(data)
+        if reply is None or (call := self._pending.pop(reply.request_id, None)) is None:
+            self._on_readable(data)
+            return
+        call.return_ns, call.reply = monotonic_ns(), reply
+        self._answered_call_ns = call.call_ns
+        departures = self._departures
+        woken = departures.woken
+        woken.append(call.greenlet)
+        if not departures.is_due:
+            departures.soon()
+        elif len(woken) >= MOST_TOGETHER:
+            departures.go_on()
 
     def _wake(self, calls: list[Call]) -> None:
         departures = self._departures

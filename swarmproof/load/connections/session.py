@@ -86,6 +86,13 @@ class Session:
         """Replies that `data` completes. Never raises on remote bytes; sets `error`."""
         raise NotImplementedError
 
+    def read_single_reply(self, data: bytes) -> Any:
+        """An optional shortcut: return the reply if `data` is exactly one, otherwise None.
+
+        It must change no state, because `receive_data` gets the same bytes unless a request awaits that reply.
+        """
+        return None
+
     def receive_eof(self) -> None:
         """The server closed. Sets `error` when it did so inside a message."""
 

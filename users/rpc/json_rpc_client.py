@@ -1,10 +1,9 @@
-"""The usual JSON-RPC call at full throttle, in a few Python frames: one text frame out, and one with a result back.
+"""The JSON-RPC 2.0 client, with a fast path for load without think time: one text frame out, and one result back.
 
-Only the success is decided here. Every other request, read or result takes the general path, and a test compares both.
+The fast path decides only successes. Everything else takes the general path, and a test compares both.
 """
 
 from collections.abc import Collection
-from time import monotonic_ns
 from typing import Any, Final
 
 from orjson import dumps, loads
@@ -12,10 +11,12 @@ from orjson import dumps, loads
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.connections.batched import BatchedConnection
 from swarmproof.load.connections.connection import RECV_BYTES
-from swarmproof.load.connections.opening import loss
+from swarmproof.load.connections.session import Session
+from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import ConnectionLost
-from swarmproof.load.timing.departures import MOST_TOGETHER
+from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
+from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.messages import Reply
 from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
@@ -23,59 +24,23 @@ from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
 
+_FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 _frame: Final = CLIENT_FRAMES.frame
 _new_tuple: Final = tuple.__new__
 
 
-class JsonRpcConnection(BatchedConnection):
-    """For ws:// without the kernel's timestamps, and a message limit above the size of one read."""
+class JsonRpcClient(MethodClient):
+    """`self.client` of a `JsonRpcUser`."""
 
-    __slots__ = ()
+    request_type = "jsonrpc"
 
-    session: WebSocketRpcSession
-
-    def _on_readable(self, data: bytes | None = None) -> None:
-        recv = self._recv
-        try:
-            data = recv(RECV_BYTES)
-        except BlockingIOError:
-            return
-        except OSError as error:
-            self._break(ConnectionLost(loss(error)))
-            return
-        call, size = None, len(data)
-        if size > 4 and data[0] == FIN_TEXT and self.session.is_plain:
-            length = data[1]
-            # `partition` is faster than `find` and `in`.
-            load = load_as_stdlib if data.translate(DIGITS_ALIKE).partition(LONG_DIGITS)[1] else loads
-            try:
-                if length == size - 2 and length < 126:
-                    message = load(data[2:])
-                else:
-                    message = load(data[4:]) if length == 126 and data[2] << 8 | data[3] == size - 4 else None
-                request_id, result = message["id"], message["result"]
-                if "error" not in message and type(request_id) is int:
-                    call = self._pending.pop(request_id)
-            except (ValueError, LookupError, TypeError, RecursionError):
-                pass
-        if call is None:
-            super()._on_readable(data)
-            return
-        call.return_ns, call.reply = monotonic_ns(), _new_tuple(Reply, (request_id, result))
-        self._answered_call_ns = call.call_ns
-        departures = self._departures
-        woken = departures.woken
-        woken.append(call.greenlet)
-        if not departures.is_due:
-            departures.soon()
-        elif len(woken) >= MOST_TOGETHER:
-            departures.go_on()
-
-
-class FastPathClient(MethodClient):
-    """Set `has_fast_path` for a WebSocket user without think time, a circuit breaker or a `check`."""
-
-    has_fast_path: bool
+    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+        if user.framing not in _FRAMINGS:
+            raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
+        super().__init__(user, endpoint)
+        is_batched = user.uses_websocket and isinstance(self.connection, BatchedConnection)
+        has_hooks = self._has_check or self.connector.has_leader_hint
+        self.has_fast_path = is_batched and not has_hooks and self.recording.breaker is None
 
     def call(
         self,
@@ -90,9 +55,10 @@ class FastPathClient(MethodClient):
     ) -> Any:
         connection: Any = self.connection
         call, text = self._call, None
-        is_usual = self.has_fast_path and connection.is_ready and call.greenlet is None
         if (
-            is_usual
+            self.has_fast_path
+            and connection.is_ready
+            and call.greenlet is None
             and answer is None
             and not stream
             and connection.session.is_plain
@@ -141,3 +107,39 @@ class FastPathClient(MethodClient):
         return reply[1]
 
     call.__doc__ = MethodClient.call.__doc__
+
+    def _codec(self) -> JsonRpcCodec:
+        return JsonRpcCodec()
+
+    def _framing(self) -> Framing:
+        return _FRAMINGS[self.user.framing]()
+
+    def _session(self) -> Session:
+        if self.user.uses_websocket and self.connection.endpoint.max_message_bytes >= RECV_BYTES:
+            return _FastSession(self._handshake(), self._codec())
+        return super()._session()
+
+
+class _FastSession(WebSocketRpcSession):
+    """Reads a result without the codec. It checks no size, so the message limit must be at least one read."""
+
+    def read_single_reply(self, data: bytes) -> Reply | None:
+        size = len(data)
+        if size <= 4 or data[0] != FIN_TEXT or not self.is_plain:
+            return None
+        length = data[1]
+        if length == size - 2 and length < 126:
+            text = data[2:]
+        elif length == 126 and data[2] << 8 | data[3] == size - 4:
+            text = data[4:]
+        else:
+            return None
+        try:
+            # `partition` is faster than `find` and `in`.
+            message = load_as_stdlib(text) if text.translate(DIGITS_ALIKE).partition(LONG_DIGITS)[1] else loads(text)
+            request_id = message["id"]
+            if "error" not in message and type(request_id) is int:
+                return _new_tuple(Reply, (request_id, message["result"]))
+        except (ValueError, LookupError, TypeError, RecursionError):
+            pass
+        return None
