@@ -11,6 +11,7 @@ from swarmproof.load.calls.client import CallClient, age_by
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import BaseClient, hurries
 from swarmproof.load.connections.batched import BatchedConnection
+from swarmproof.load.connections.connection import Connection
 from swarmproof.load.connections.request_ids import SmallIds
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
@@ -30,12 +31,18 @@ _WEBSOCKET_OPTIONS: Final = ("headers", "subprotocols", "compression", "keepaliv
 class RpcClient(CallClient):
     """Subclasses define `_codec`, and `_framing` if the protocol also runs without WebSocket."""
 
-    def __init__(self, user: "RpcUser", endpoint: Endpoint) -> None:
-        self.ids = SmallIds()  # type: ignore[misc]
-        if hurries(user) and not endpoint.compression:
+    #: Whether ids fit into 31 bits. Otherwise they are unique across connections.
+    has_small_ids: ClassVar[bool] = True
+
+    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+        if self.has_small_ids:
+            self.ids = SmallIds()  # type: ignore[misc]
+        if hurries(user) and not endpoint.compression and self.connection_class is Connection:
             self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
-        self._has_check = type(user).check is not RpcUser.check
+        # A `WebSocketRpcUser` has neither `check` nor `sent_at`, so its scripts may use these names for tasks.
+        self._is_rpc_user = isinstance(user, RpcUser)
+        self._has_check = self._is_rpc_user and type(user).check is not RpcUser.check
 
     def _codec(self) -> MessageCodec:
         raise NotImplementedError
@@ -57,18 +64,23 @@ class RpcClient(CallClient):
             return WebSocketRpcSession(self._handshake(), self._codec())
         return StreamRpcSession(self.connection.endpoint, self._codec(), self._framing())
 
-    def _encode(self, request_id: int, request: Any) -> tuple[int, bytes, Any]:
+    def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         session: Any = self.connection.session
         return request_id, session.pack(session.codec.encode(request_id, request)), request[:2]
 
     def age_ns(self, push: Push) -> int | None:
-        return age_by(self.user.sent_at, push.payload)
+        return age_by(self.user.sent_at, push.payload) if self._is_rpc_user else None
 
 
 class MethodClient(RpcClient):
-    """`self.client` of a protocol with methods and params, with `call`, `notify`, `listen` and `pushes`."""
+    """`self.client` of a protocol with methods and params, with `call`, `notify`, `listen` and `pushes`.
+
+    Its dialects are `JsonRpcClient`, `MsgpackRpcClient` and `WebSocketRpcClient`.
+    """
 
     has_streams = True
+    #: What `_encode` gets for a `call`, if not the tuple (method, params, True).
+    call_class: ClassVar[type | None] = None
 
     def call(
         self,
@@ -88,11 +100,12 @@ class MethodClient(RpcClient):
         With `answer`, the request lasts until that push comes, and returns its payload.
         With `stream`, replies after the first are pushes, which `replies` iterates over.
         """
+        request = (method, params, True) if self.call_class is None else self.call_class(method, params)
         if answer is not None or stream:
             return self.perform_long(
-                name or method, (method, params, True), answer, stream=stream, expect=expect, allow_errors=allow_errors
+                name or method, request, answer, stream=stream, expect=expect, allow_errors=allow_errors
             )
-        reply = self._request(name or method, (method, params, True), 0, expect, allow_errors)
+        reply = self._request(name or method, request, 0, expect, allow_errors)
         return None if reply is None else reply.payload
 
     def notify(self, method: str, params: Any = None, *, name: str | None = None, answer: Answer | None = None) -> Any:

@@ -37,6 +37,11 @@ class RpcAnswer(NamedTuple):
     fault: RemoteProtocolError | None
     text: str | bytes
 
+    @property
+    def payload(self) -> Any:
+        """The result, under the name that it has in the replies of all dialects."""
+        return None if self.reply is None else self.reply.result
+
 
 class RpcSession(WebSocketSession):
     """Messages as RPC replies. A malformed one still belongs to a request: the framing around it is whole."""

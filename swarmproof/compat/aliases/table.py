@@ -259,7 +259,11 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "users.websocket.echo": {"CompressedEchoExchange": ":CompressedEchoEngineConnection"},
     "users.websocket.echo_engine": _engine("WebSocketEcho"),
-    "users.websocket.rpc": {"CompressedRpcExchange": ":CompressedRpcEngineConnection"},
+    "users.websocket.rpc": {
+        "CompressedRpcExchange": ":CompressedRpcEngineConnection",
+        "MAX_CLOCK_DIFFERENCE_S": "users.websocket.rpc_checks",
+        **_in("users.websocket.rpc_session", "RpcAnswer RpcSession"),
+    },
     "users.websocket.rpc_engine": _engine("WebSocketRpc"),
 }
 

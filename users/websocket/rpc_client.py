@@ -1,0 +1,199 @@
+"""The calls and checks of a `WebSocketRpcUser`: a dialect of `MethodClient` for the reference server's protocol.
+
+Unlike `JsonRpcClient`, it sends unique hexadecimal ids and requires the exact reply format of `--dialect`.
+A malformed reply fails only its request, and the connection stays open.
+"""
+
+from typing import Any, Final, NamedTuple, cast
+
+from swarmproof.load import options
+from swarmproof.load.calls.silence import SilenceHint
+from swarmproof.load.connections.session import Session
+from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.recording.failures import RequestFailure, ServerError
+from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes, error_reply
+from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.protocols.json_text import dump_json
+from swarmproof.protocols.rpc import (
+    INTERNAL_ERROR,
+    METHOD_NOT_FOUND,
+    Dialect,
+    RpcReply,
+    encode_notification,
+    encode_request,
+)
+from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
+from swarmproof.users.rpc.user import MethodClient
+from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
+from swarmproof.users.websocket.rpc_session import DialectsSeen, OtherDialect, RpcAnswer, RpcSession
+
+# Codes that may appear in the failure table; a server could invent any number.
+_KNOWN_CODES: Final = frozenset({-32700, -32600, -32601, -32602, -32603})
+
+
+class _Call(NamedTuple):
+    """A call whose method's name says nothing about the right result."""
+
+    method: str
+    params: Any
+
+
+class _SlowCall(_Call):
+    """A call that may outlast the timeout, so that the lack of its reply is no violation."""
+
+
+class WebSocketRpcClient(MethodClient):
+    """`self.client` of a `WebSocketRpcUser`. Each call checks its reply, and returns None after recording a failure."""
+
+    request_type = "rpc"
+    has_small_ids = False
+    call_class = _SlowCall
+
+    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+        self.dialect: Dialect = options.value(user.environment.parsed_options, "dialect")
+        self.dialects_seen = DialectsSeen()
+        # Such a subclass expects all calls to pass through `perform` and `is_right`.
+        self._is_customized = self.has_own_checks or type(self).perform is not WebSocketRpcClient.perform
+        super().__init__(user, endpoint)
+        self.recording.explain = SilenceHint(self, "--dialect")
+
+    # -- calls, in addition to `call` and `notify` -----------------------------------------------------------------
+
+    def echo(self, params: dict[str, Any]) -> Any | None:
+        """Call `echo` and check that `params` come back. Returns the result, or None on failure."""
+        return self._result("echo", params)
+
+    def add(self, a: int, b: int) -> int | None:
+        """Call `add` and check the sum. Returns it, or None on failure."""
+        result = self._result("add", {"a": a, "b": b})
+        return None if result is None else cast(int, result["result"])
+
+    def get_time(self) -> float | None:
+        """Call `get_time`. Returns the server's time in seconds since the epoch, or None on failure."""
+        result = self._result("get_time", {})
+        return None if result is None else cast(float, result["timestamp"])
+
+    def error_test(self) -> int | None:
+        """Call `error_test`, which must be answered with an error. Returns its code, or None on failure."""
+        answer = self._call_reference("error_test", {})
+        return None if answer is None else cast(int, answer.reply.error["code"])
+
+    def _result(self, method: str, params: dict[str, Any]) -> Any | None:
+        answer = self._call_reference(method, params)
+        return None if answer is None else answer.reply.result
+
+    def _call_reference(self, method: str, params: Any) -> Any | None:
+        return self.perform(method, params) if self._is_customized else self._request(method, (method, params))
+
+    def perform(self, name: str, request: Any, length: int = 0) -> Any | None:  # type: ignore[override]
+        """Call the method `name` with the params `request`. Returns the `RpcAnswer`, or None on failure.
+
+        Any result is accepted, unless a subclass overrides this method or `is_right`.
+        """
+        return self._request(name, (name, request) if self._is_customized else _Call(name, request), length)
+
+    # -- messages --------------------------------------------------------------------------------------------------
+
+    def as_push(self, name: str, reply: Any) -> Push:
+        if self._check_shape(name, reply) is not None:
+            return super().as_push(name, ErrorReply(reply.request_id, SHAPE))
+        if reply.reply.error is not None:
+            return super().as_push(name, error_reply(reply.request_id, reply.reply.error))
+        return Push(name, reply.reply.result, stream=reply.request_id)
+
+    def handle_push(self, row: str, push: Push) -> RequestFailure | None:
+        """Without `on_push`, only the JSON-RPC dialect answers the server's requests."""
+        return super().handle_push(row, push) if self._has_on_push or push.reject else None
+
+    def _session(self) -> Session:
+        return RpcSession(self.connection.endpoint, self.dialect, self.dialects_seen)
+
+    def _encode(self, request_id: int, request: tuple[Any, ...]) -> tuple[str, bytes, Any]:
+        wire_id = f"{request_id:016x}"
+        session: Any = self.connection.session
+        if len(request) > 2:  # only `notify` adds a third member
+            if self.dialect != "jsonrpc":
+                raise LocalProtocolError("notifications need --dialect jsonrpc")
+            session.names_requests = True
+            return wire_id, session.frame(encode_notification(*request[:2])), None
+        method, params = request
+        data = session.frame(encode_request(wire_id, method, params, self.dialect))
+        if not isinstance(request, _Call):
+            return wire_id, data, params
+        session.answers_always &= not isinstance(request, _SlowCall)
+        session.names_requests = True  # a script's params may get an error without an id
+        return wire_id, data, request
+
+    # -- checks ----------------------------------------------------------------------------------------------------
+
+    @property
+    def has_own_checks(self) -> bool:
+        """Whether a subclass checks replies differently: then the engine must show it every reply."""
+        actual, base = type(self), WebSocketRpcClient
+        return actual.is_right is not base.is_right or actual._check is not base._check
+
+    def is_right(self, name: str, answer: RpcAnswer, params: Any) -> bool:
+        """Whether `answer` is the correct reply to the method `name` with `params`. `call` does not use it."""
+        reply = answer.reply
+        return reply is not None and reply.id is not None and is_correct(name, params, reply)
+
+    def _check(self, name: str, answer: Any, params: Any) -> RequestFailure | None:
+        if isinstance(params, _Call) or type(answer) is ErrorReply:
+            return self._check_result(name, answer, params, ANY)
+        if self.is_right(name, answer, params):
+            return None
+        if failure := self._check_shape(name, answer):
+            return failure
+        reply = answer.reply
+        if name == "error_test":
+            return self._check_error_test(reply, answer)
+        if reply.error is not None:
+            cast(RpcSession, self.connection.session).lacks_methods |= reply.error["code"] == METHOD_NOT_FOUND
+            return _server_error(reply.error)
+        wrong = wrong_result(name, params, reply.result)
+        return self._violation(PAYLOAD, name, dump_json(params), as_bytes(answer.text), wrong)
+
+    def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
+        if isinstance(answer, RpcAnswer):
+            if failure := self._check_shape(name, answer):
+                return failure
+            reply = cast(RpcReply, answer.reply)
+            answer = Reply(reply.id, reply.result) if reply.error is None else error_reply(reply.id, reply.error)
+        return super()._check_result(name, answer, sent, expect)
+
+    def _check_shape(self, name: str, answer: RpcAnswer) -> RequestFailure | None:
+        if answer.reply is not None and answer.reply.id is not None:
+            return None
+        if isinstance(answer.fault, OtherDialect):
+            return RequestFailure(answer.fault.reason)
+        reason = answer.fault.reason if answer.fault is not None else "reply has no id"
+        detail = str(answer.fault) if answer.fault is not None else "id null"
+        return self._violation(SHAPE, name, b"", as_bytes(answer.text), detail, text=f"{SHAPE}: {reason}")
+
+    def _check_error_test(self, reply: RpcReply, answer: RpcAnswer) -> RequestFailure | None:
+        if reply.error is not None and reply.error["code"] == METHOD_NOT_FOUND:
+            # A server that knows no method at all must not appear to serve this one.
+            lacks_others = cast(RpcSession, self.connection.session).lacks_methods
+            is_required = lacks_others or getattr(self.user, "requires_error_test", True)
+            return _server_error(reply.error) if is_required else None
+        if reply.error is None:
+            detail = "a result where an error was expected"
+        else:
+            detail = f"code {reply.error['code']} instead of {INTERNAL_ERROR}"
+        return self._violation(PAYLOAD, "error_test", b"", as_bytes(answer.text), detail)
+
+
+def _server_error(error: dict[str, Any]) -> ServerError:
+    failure = ServerError.of(error_reply(None, error))
+    failure.text = _error_text(error)
+    return failure
+
+
+def _error_text(error: dict[str, Any]) -> str:
+    code, message = error["code"], servers_words(error["message"], "")
+    name = f"rpc error {code}" if code in _KNOWN_CODES else "rpc error"
+    if code == METHOD_NOT_FOUND:
+        return f"{name}: the server has no such method"
+    return f"{name}: {message}" if message else name
