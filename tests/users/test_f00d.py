@@ -16,7 +16,8 @@ from swarmproof.load.engine.state import Request
 from swarmproof.records.measurements.performance_report import MAX_SAMPLES
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.metrics import samples
-from swarmproof.users.f00d.user import AnyAckSession, F00DUser
+from swarmproof.users.f00d.session import AnyAckSession
+from swarmproof.users.f00d.user import F00DUser
 from tests.load.in_process import in_process
 from tests.support.processes import ROOT, wait_until
 from tests.users.dishonest.f00d_device import DISCONNECT, NAK, SILENT, Device

@@ -245,7 +245,15 @@ NAMES: Final[dict[str, Renamed]] = {
     "systems.redis.store": {"CONNECT_WITHIN_S": "systems.redis.connection", "SENTINELS": "systems.redis.sentinels"},
     "targets.network.links": {"LinkBoard": ":LinkControl"},
     "users.envelope.engine": _engine("Envelope"),
+    "users.envelope.user": {
+        "Fields": "users.envelope.client",
+        **_in("users.envelope.session", "EnvelopeSession error_text"),
+    },
     "users.f00d.engine": _engine("F00D"),
+    "users.f00d.user": {
+        "RETRIED": "users.f00d.client",
+        **_in("users.f00d.session", "MSG_ID_CHARS AnyAckSession FramedAck FramedAckSession RawAck RawAckSession"),
+    },
     "users.framed": {"FramedExchange": ":FramedEngineConnection"},
     "users.hostile": {**_WIRE, "GeventWire": f"{_ADAPTERS}:gevent_wire"},
     "users.http.messages.chunks": {"Chunks": "compat.aliases.http"},

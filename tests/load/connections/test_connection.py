@@ -23,7 +23,7 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.protocols.envelope import Envelope, EnvelopeCodec
 from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, SHAPE, UNKNOWN_ID
-from swarmproof.users.envelope.user import EnvelopeSession
+from swarmproof.users.envelope.session import EnvelopeSession
 
 DEADLINE_S = 10.0
 

@@ -29,7 +29,8 @@ from swarmproof.load.timing import kernel_times
 from swarmproof.load.timing.pace import Pace
 from swarmproof.protocols.envelope import EnvelopeCodec
 from swarmproof.records.recorder import recorder
-from swarmproof.users.envelope.user import EnvelopeSession, EnvelopeUser
+from swarmproof.users.envelope.session import EnvelopeSession
+from swarmproof.users.envelope.user import EnvelopeUser
 from tests.load.engine.test_kinds import KINDS, Kind
 from tests.load.in_process import in_process
 from tests.servers.websocket_servers.test_websocket_kinds import make_certificate
