@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import TlsFilter
+from swarmproof.load.engine.connection import dialling
 from swarmproof.load.engine.fast_path import FastPath, Times
-from swarmproof.load.engine.lifecycle import dialling
 from swarmproof.load.engine.state import Columns, Request
 from swarmproof.load.engine.stream import FIRST_TRIAL_REPLIES, StreamConnection
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure

@@ -188,9 +188,11 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "judge.transactions.version_orders": {"smallest_proof": "judge.transactions.order_search"},
     "load.connections.base": _in(":BaseConnection", "ConnectionLife ExchangingConnection Sender"),
-    "load.engine.connection": {"Exchange": ":EngineConnection"},
+    "load.engine.connection": {
+        **_in(":EngineConnection", "Exchange ExchangeLife Lifecycle"),
+        **_in(_ADAPTERS, "live new_exchange"),
+    },
     "load.engine.fast_path": {"Express": ":FastPath"},
-    "load.engine.lifecycle": {"ExchangeLife": ":Lifecycle", **_in(_ADAPTERS, "live new_exchange")},
     "load.engine.stream": {"StreamExchange": ":StreamConnection"},
     "load.timing.pace": {"never_thinks": "load.locust_adapter.users"},
     "load.payloads": {"Place": ":Cursor", "shared_place": ":shared_cursor"},

@@ -73,8 +73,8 @@ AFTER_MALFORMED: Final = "connection dropped: another reply on it could not be r
 class BaseConnection:
     """A connection to `endpoint` that comes back. What is under way is in `_pending`, by request id, oldest first."""
 
-    # Slots, here and in all subclasses: with thousands of connections what counts is how much memory each of them touches
-    # in a round trip, and a dictionary of sixty attributes is spread over forty cache lines.
+    # All subclasses have slots too. With thousands of connections, speed depends on the memory that a round trip
+    # touches, and a dictionary of sixty attributes is spread over forty cache lines.
     __slots__ = (
         "_answered_call_ns",
         "_by_id",

@@ -35,10 +35,10 @@ from swarmproof.load.recording.failures import ConnectionLost
 from swarmproof.load.timing.due_timer import DueTimer, somebody_is_awaited
 
 if TYPE_CHECKING:
-    from swarmproof.load.engine.lifecycle import Lifecycle
+    from swarmproof.load.engine.connection import EngineConnection
 
     #: How a connection is read (None: by its descriptor), whose it is, whether a short read may have left something.
-    _Wire = tuple[Callable[[int], bytes] | None, Lifecycle, bool]
+    _Wire = tuple[Callable[[int], bytes] | None, EngineConnection, bool]
 
 # The longest stretch without the hub's turn, give or take one socket and the sends of one poll. Locust's heartbeats are
 # a second apart; the web UI feels prompt below 50 ms; and three milliseconds hold some 400 round trips: the hub's turn
@@ -98,7 +98,7 @@ class Engine:
 
     def add(
         self,
-        connection: "Lifecycle",
+        connection: "EngineConnection",
         fd: int,
         recv: Callable[[int], bytes] | None,
         *,
@@ -352,7 +352,7 @@ class Engine:
             self._take(connection, data)
 
     @staticmethod
-    def _take(connection: "Lifecycle", data: bytes) -> None:
+    def _take(connection: "EngineConnection", data: bytes) -> None:
         if data:
             out = connection.receive(data)
             if out:
@@ -360,7 +360,7 @@ class Engine:
         else:
             connection.on_eof()
 
-    def _take_more(self, connection: "Lifecycle", data: bytes) -> None:
+    def _take_more(self, connection: "EngineConnection", data: bytes) -> None:
         """More has come than was due: with all that is behind it, it is for the connection to judge.
 
         All of it: a second acknowledgement that is read later would look like that of the next request.

@@ -16,7 +16,7 @@ from swarmproof.load.locust_adapter.users import never_thinks
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
-    from swarmproof.load.engine.lifecycle import Lifecycle
+    from swarmproof.load.engine.connection import EngineConnection
     from swarmproof.load.engine.loop import Engine
 
 
@@ -26,13 +26,13 @@ class Turns(Protocol):
     #: Every freed slot may go at once, meant to go when it was freed: the connection need not ask.
     instant: bool
 
-    def first(self, connection: "Lifecycle", slots: int, now_ns: int) -> list[int]:
+    def first(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
         """As `freed`, for the slots of a user that begins: nobody thinks before the first request."""
 
-    def freed(self, connection: "Lifecycle", slots: int, now_ns: int) -> list[int]:
+    def freed(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
         """`slots` have become free at `now_ns`. The times at which the requests that may go now were meant to go."""
 
-    def stopped(self, connection: "Lifecycle", unsent: int) -> None:
+    def stopped(self, connection: "EngineConnection", unsent: int) -> None:
         """The user is stopped: its slots wait no longer, and `unsent` requests that might have gone did not."""
 
 
@@ -44,10 +44,10 @@ class ClosedTurns:
         self._engine = engine
         self._think_s = think_s
 
-    def first(self, connection: "Lifecycle", slots: int, now_ns: int) -> list[int]:
+    def first(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
         return [now_ns] * slots
 
-    def freed(self, connection: "Lifecycle", slots: int, now_ns: int) -> list[int]:
+    def freed(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
         if self.instant:
             return [now_ns] * slots
         at_once = []
@@ -60,14 +60,14 @@ class ClosedTurns:
                 self._engine.at(now_ns + think_ns, _Later(connection, now_ns + think_ns))
         return at_once
 
-    def stopped(self, connection: "Lifecycle", unsent: int) -> None:
+    def stopped(self, connection: "EngineConnection", unsent: int) -> None:
         pass  # whoever still thinks is not heard any more (`EngineConnection.go`)
 
 
 class _Later:
     __slots__ = ("_connection", "_due_ns")
 
-    def __init__(self, connection: "Lifecycle", due_ns: int) -> None:
+    def __init__(self, connection: "EngineConnection", due_ns: int) -> None:
         self._connection = connection
         self._due_ns = due_ns
 
@@ -82,9 +82,9 @@ class OpenTurns:
 
     def __init__(self, load: Any) -> None:
         self._load = load
-        self._waiting: dict[Lifecycle, set[Any]] = {}
+        self._waiting: dict[EngineConnection, set[Any]] = {}
 
-    def freed(self, connection: "Lifecycle", slots: int, now_ns: int) -> list[int]:
+    def freed(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
         due: list[int] = self._load.take(slots)
         waiting = self._waiting.setdefault(connection, set())
         for _ in range(slots - len(due)):
@@ -93,7 +93,7 @@ class OpenTurns:
 
     first = freed
 
-    def _stand_in_line(self, connection: "Lifecycle", waiting: set[Any]) -> None:
+    def _stand_in_line(self, connection: "EngineConnection", waiting: set[Any]) -> None:
         def go(due_ns: int) -> None:
             waiting.discard(turn)
             connection.go([(due_ns, None)])
@@ -101,7 +101,7 @@ class OpenTurns:
         turn = self._load.when_due(go)
         waiting.add(turn)
 
-    def stopped(self, connection: "Lifecycle", unsent: int) -> None:
+    def stopped(self, connection: "EngineConnection", unsent: int) -> None:
         for turn in self._waiting.pop(connection, ()):
             self._load.withdraw(turn)
         if unsent:

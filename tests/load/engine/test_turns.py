@@ -10,7 +10,7 @@ import gevent
 import pytest
 
 from swarmproof.load.engine import loop
-from swarmproof.load.engine.lifecycle import MAX_FAILURES
+from swarmproof.load.engine.connection import MAX_FAILURES
 from swarmproof.load.engine.loop import TURN_NS, Engine
 from swarmproof.load.recording.failures import ConnectionLost
 from tests.load.engine.test_receiving import Talk
