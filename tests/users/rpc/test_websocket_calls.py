@@ -10,6 +10,7 @@ from websockets.exceptions import ConnectionClosed
 
 from swarmproof import Answer, F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
+from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.records.recorder import recorder
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
@@ -82,6 +83,40 @@ def test_reconnects_and_readers_log_in(server):
         with ReadClient(user.environment) as reader:
             assert reader.call("private") == server.stored
     assert server.connections == [["login", "hang up"], ["login", "echo"], ["login", "private"]]
+
+
+@on_websocket
+def test_a_released_subclass_keeps_its_hooks_and_names(server):
+    class Renaming(WebSocketRpcClient):
+        def _encode(self, request_id, request):
+            _, params = request
+            return super()._encode(request_id, type(request)("number", params))
+
+    class User(WebSocketRpcUser):
+        client_class = Renaming
+
+        def check(self):
+            raise AssertionError("this is a task, not a hook")
+
+    with in_process(User, server.url, dialect="jsonrpc") as (user, _):
+        assert user.client.call("old name", [2], expect=2) == 2
+    assert server.connections == [["number"]]
+
+
+def test_only_json_rpc_has_notifications():
+    received = []
+
+    def replies(call):
+        received.append(call)
+        return [{"jsonrpc": "2.0", "id": call["id"], "result": 1}] if "id" in call else []
+
+    with answering(replies) as host:
+        with in_process(WebSocketRpc, host) as (user, _), pytest.raises(LocalProtocolError):
+            user.client.notify("tick", [1])
+        with in_process(WebSocketRpc, host, dialect="jsonrpc") as (user, _):
+            assert user.client.notify("tick", [2])
+            assert user.client.call("flush") == 1
+    assert received[:-1] == [{"jsonrpc": "2.0", "method": "tick", "params": [2]}]
 
 
 @on_websocket
