@@ -76,7 +76,7 @@ class BatchedConnection(Connection):
             return
         reply = self.session.read_single_reply(data)
         if reply is None or (call := self._pending.pop(reply.request_id, None)) is None:
-            self._on_readable(data)
+            self.handle_data(data)
             return
         call.return_ns, call.reply = monotonic_ns(), reply
         self._answered_call_ns = call.call_ns

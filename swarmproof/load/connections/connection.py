@@ -78,7 +78,7 @@ class Connection(BaseConnection):
             self._on_readable()
 
     def _on_readable(self, data: bytes | None = None) -> None:
-        """`data` is given by a subclass that has already read the socket."""
+        """Handle `data`, or else what one read of the socket returns."""
         try:
             if data is None:
                 data = self._recv(RECV_BYTES)
@@ -119,6 +119,9 @@ class Connection(BaseConnection):
                 self._break(ConnectionLost(self.session.finished))
         if calls:
             self._wake(calls)
+
+    #: For a subclass that has already read the socket.
+    handle_data = _on_readable
 
     def _dispatch(self, replies: Any) -> None:
         self._wake(self._match(replies))
