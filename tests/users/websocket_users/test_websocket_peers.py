@@ -109,6 +109,8 @@ def answer_rpc_and_speak(connection: ServerConnection) -> None:
     """Before every fifth reply the server says something of its own; once it asks."""
     for number, message in enumerate(connection, start=1):
         asked = json.loads(message)
+        if "method" not in asked:  # the client refuses the server's request
+            continue
         params = asked["params"]
         result = {"result": params["a"] + params["b"]} if asked["method"] == "add" else params
         if number % 5 == 0:
