@@ -54,13 +54,14 @@ class BatchedConnection(Connection):
         except BaseException:  # killed, or the caller's own gevent.Timeout
             call.return_ns = monotonic_ns()
             self._cancel(request_id, call)
-            departures.waiting[:] = [entry for entry in departures.waiting if entry[2] is not call]
+            departures.withdraw(call)
             if caller in woken:
                 woken.remove(caller)
             raise
         finally:
             call.greenlet = None
         if call.error is not None:
+            departures.withdraw(call)
             raise call.error
         return call.reply
 

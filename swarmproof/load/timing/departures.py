@@ -41,6 +41,10 @@ class Departures:
         self.is_due = True
         self._run_callback(self.go_on)
 
+    def withdraw(self, call: Call) -> None:
+        """Forget a request that has ended before leaving, which could otherwise leave on the next connection."""
+        self.waiting[:] = [entry for entry in self.waiting if entry[2] is not call]
+
     def go_on(self) -> None:
         woken = self.woken
         try:

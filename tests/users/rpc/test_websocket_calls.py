@@ -9,6 +9,7 @@ import pytest
 from websockets.exceptions import ConnectionClosed
 
 from swarmproof import Answer, F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
+from swarmproof.load.timing.departures import departures_of_this_thread
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
@@ -229,3 +230,19 @@ def test_echo_users_run_on_connect():
 def test_a_hook_that_is_not_called_gets_a_warning(caplog):
     with in_process(type("Lamp", (F00DUser,), {"on_connect": lambda _: None}), "tcp://127.0.0.1:1"):
         assert "Lamp.on_connect" in caplog.text
+
+
+@on_websocket
+def test_a_request_that_timed_out_before_leaving_is_not_sent_on_the_next_connection(server):
+    with in_process(WebSocketRpcUser, server.url, dialect="jsonrpc", timeout=0.5) as (user, _):
+        client, departures = user.client, departures_of_this_thread()
+        departures.is_due = True  # an overloaded event loop runs timers before its remaining callbacks
+        try:
+            assert client.call("echo", [1]) is None
+            client.close()
+            client.connect()
+        finally:
+            departures.go_on()
+        client.connection.timeout_ns *= 60
+        assert client.call("number", [2]) == 2
+    assert (server.connections[-1], violations()) == (["number"], [])
