@@ -115,6 +115,7 @@ class HttpConnection(Connection):
             self._cancel(request_id, call)
             raise
         if call.error is not None:
+            departures.withdraw(call)
             raise call.error
         return call.reply
 
