@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping
-from types import GenericAlias, UnionType
+from types import FunctionType, GenericAlias, UnionType
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import HIDDEN, redact
@@ -38,7 +38,7 @@ def wrong_result(expect: Any, result: Any) -> Wrong | None:
     """Compare a call's result with a value, a type, a dict of paths and values, or a function."""
     if type(expect) is dict and expect:
         return wrong_fields(expect, result)
-    if _is_function(expect):
+    if type(expect) is FunctionType or _is_function(expect):
         return ask(expect, result, _NO_FINDINGS)
     if _matches(expect, result):
         return None
