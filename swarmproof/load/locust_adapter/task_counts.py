@@ -4,12 +4,13 @@ from collections.abc import Callable
 from types import AsyncGeneratorType, CoroutineType, FunctionType
 from typing import Any
 
-from gevent import getcurrent
+from gevent import getcurrent, sleep
 from locust.exception import StopUser
 from locust.user.task import DefaultTaskSet, TaskSet
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.task_lists import is_task_set, task_name
+from swarmproof.load.locust_adapter.users import note_stopped_users, was_told_to_stop
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.user_life import USER_LIFE, UserLife
 
@@ -29,7 +30,10 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
         is_root = original is DefaultTaskSet.execute_task
 
         def execute_task(self: Any, task: Any) -> None:
-            life: UserLife | None = getattr(getcurrent(), USER_LIFE, None)
+            greenlet = getcurrent()
+            if was_told_to_stop(greenlet):
+                sleep(0)  # a kill that was queued during the think time must arrive here, not inside the task
+            life: UserLife | None = getattr(greenlet, USER_LIFE, None)
             is_function = type(task) is FunctionType
             if life is None or (not is_function and is_task_set(task)):
                 original(self, task)
@@ -49,6 +53,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
 
         return execute_task
 
+    note_stopped_users()
     for owner in (DefaultTaskSet, TaskSet):
         patches.unwrap(owner, "execute_task")
         patches.wrap(owner, "execute_task", counting)

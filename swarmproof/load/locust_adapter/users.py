@@ -1,6 +1,7 @@
 """The state, task set and think time of a Locust user."""
 
 from collections.abc import Callable
+from functools import cache
 from typing import Any, Final
 
 import gevent
@@ -27,8 +28,9 @@ def set_state(user: Any, state: str) -> None:
     user._state = state
 
 
+@cache
 def note_stopped_users() -> None:
-    """Mark the greenlets of users that are stopped from outside, as in a ramp-down. Call it once in a process."""
+    """Mark the greenlets of users that are stopped from outside, as in a ramp-down."""
 
     @patches.around(User, "stop")
     def noting_stop(stop: patches.Function, self: Any, force: bool = False) -> Any:
