@@ -35,6 +35,7 @@ from swarmproof.report.text.lines import (
     result_lines,
 )
 from swarmproof.report.text.printer import Printer
+from swarmproof.report.topics.load_account import account_lines
 
 EXPORT_NAME = "history.jsonl"
 
@@ -145,7 +146,8 @@ def _show(verdict: Verdict, contents: Contents, printer: Printer, *, with_report
             printer.evidence(text)
         for problem in verdict.harness_problems:
             printer.error(problem)
-        measured = failed_lines(contents.failures) + load_lines(contents.load)
+        account = [("", labelled(label, text)) for label, text in account_lines(contents)]
+        measured = failed_lines(contents.failures) + account + load_lines(contents.load)
         notes = [("", labelled("note", note)) for note in contents.warnings]
         for _, text in [*measured, *notes, *result_lines(contents.result), ("", "")]:
             printer.result(text)

@@ -216,6 +216,8 @@ class OtherEvidence(JsonRecord):
     acknowledged_writes: int | None = None
     duplicated_writes: int = 0
     recovery: RecoveryTime = RecoveryTime()
+    #: By address of the host's list.
+    node_names: Mapping[str, str] = EMPTY
 
 
 class StoredCheck(JsonRecord):

@@ -29,7 +29,7 @@ from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, losses_by_check
-from swarmproof.report.topics.recovery import elections_text, fault_story, injected, recovery_text
+from swarmproof.report.topics.recovery import elections_text, fault_story, injected, recovery_text, recovery_time
 from swarmproof.report.topics.remarks import Remark, remarks_of
 from swarmproof.report.topics.suggestions import suggestion
 
@@ -272,4 +272,6 @@ class _Writer:
         is_open = self._answers[RECOVERY].value is Value.UNKNOWN
         if any(found.kind == NO_FAILOVER for found in self._answers[RECOVERY].findings):
             return False  # waiting longer for the victim would show no failover
+        if recovery_time(self._contents).keeps_dropping:
+            return False
         return is_open and bool(phases) and phases[-1].name in (FAULTS, DEADLINE)

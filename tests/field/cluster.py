@@ -1,6 +1,7 @@
 """The failover guide's test of a Raft cluster, compared with its packets, its files and a client on plain sockets."""
 
 import contextlib
+import itertools
 import json
 import re
 import socket
@@ -118,6 +119,11 @@ def run(condition: str, swarmproof: Callable[..., subprocess.Popen[bytes]]) -> R
     true_s = min(ended_s for began_s, ended_s in writes if began_s > fault_s) - fault_s
     reported_s = _evidence(verdict, "liveness")["recovery"]["after_s"]
     print(f"recovery: {reported_s:.2f} s reported, {true_s:.2f} s for the independent client")
+    # A paused leader can stall the cluster again when it resumes.
+    ends_s = sorted(ended_s - fault_s for _, ended_s in writes if ended_s > fault_s)
+    for from_s, to_s in itertools.pairwise(ends_s):
+        if to_s - from_s > _MAX_RECOVERY_ERROR_S:
+            print(f"the independent client could not write from {from_s:.2f} s to {to_s:.2f} s after the fault")
     if condition == KILLED and abs(reported_s - true_s) > _MAX_RECOVERY_ERROR_S:
         result.mismatches.append(f"recovery: {reported_s:.2f} s, expected {true_s:.2f} s")
     return result
@@ -141,7 +147,7 @@ def _compare_counts(verdict: dict[str, Any], exchanges: dict[int, list[Exchange]
     acknowledged: list[str] = []
     for port, writes in exchanges.items():
         refs = [_refs_in(write)[0] for write in writes if _is_acknowledged(write.reply)]
-        (shown,) = re.findall(rf">127.0.0.1:{port}</td>\s*<td[^>]*>(.*?)</td>", report)
+        (shown,) = re.findall(rf">n\d \(127.0.0.1:{port}\)</td>\s*<td[^>]*>(.*?)</td>", report)
         expect_received(f"requests at port {port}", int(re.sub(r"\D", "", shown)), len(refs))
         acknowledged += refs
     sent = Counter(ref for writes in exchanges.values() for write in writes for ref in _refs_in(write))

@@ -72,6 +72,8 @@ class Outage:
     incidents: list[Incident] = field(default_factory=list)
     #: With `FAILS`: how likely its late failures are for a server that has recovered.
     chance: float = 0.0
+    #: When the last request that hung in an outage was given up. That is the client's timeout, and no recovery time.
+    timed_out_s: float = 0.0
 
     def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
         """Keep the parts of these outages that lie after the fault."""
@@ -235,7 +237,8 @@ def examine(
         if worked_s < impact.begin_s or stalled:
             impact.outages[name] = _outage(line, impact, incidents[first:stop] + stalled)
         if worked_s < math.inf and not only_slows(impact.fault):
-            impact.harmed_until_s[name] = max(_harmed(line, impact, had_outage=stop > first), default=0.0)
+            harmed_s = [*_harmed(line, impact, had_outage=stop > first), *_trickle(line, impact, name)]
+            impact.harmed_until_s[name] = max(harmed_s, default=0.0)
 
 
 def _troubles(line: Availability, impact: Impact) -> Iterator[Period]:
@@ -298,6 +301,8 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
     outage = Outage(State.WORKS, failed, [], is_exact=not blur_s, has_ended=all(part.has_ended for part in found))
     outage.has_resumed = successes.between(impact.injected_s + HANGS_S + blur_s, min(impact.next_s, deadline_s)) > 0
     outage.set_incidents(found, impact.begin_s)
+    failures = line.failures_in(impact.first, outage.end_s) if outage.is_exact else []
+    outage.timed_out_s = max((burst.ended_s for burst in failures if burst.has_stalled), default=0.0)
 
     def misses_deadline(part: Incident) -> bool:
         is_brief_relapse = worked_s < part.series_s > deadline_s and part.last_s - part.series_s < RELAPSE_S
@@ -335,3 +340,19 @@ def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator
         is_released = is_long and abs(wait.ended_s - impact.healed_s) < IN_FLIGHT_S
         if wait.ending == Ending.SUCCEEDED and (is_held or is_released):
             yield wait.ended_s
+
+
+def _trickle(line: Availability, impact: Impact, name: str) -> Iterator[float]:
+    """Yield the ends of the long waits that follow an outage without a break, while few requests succeed.
+
+    Such late replies do not show that the outage is over. A server that works off a backlog answers many.
+    """
+    if line.blur_s or name not in impact.outages or not (until_s := impact.outages[name].last_s):
+        return
+    usual_per_s = line.usual.ok / max(line.usual_until - line.begin_s, 1)
+    for wait in line.waits_in(until_s, impact.next_s):
+        is_long = wait.ending == Ending.SUCCEEDED and wait.took_s >= HANGS_S
+        is_starved = STALL_FACTOR * line.successes.between(wait.sent_s, wait.ended_s) < usual_per_s * wait.took_s
+        if is_long and is_starved and wait.sent_s <= until_s + HANGS_S and wait.ended_s <= impact.next_s:
+            until_s = max(until_s, wait.ended_s)
+            yield until_s

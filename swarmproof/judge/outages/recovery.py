@@ -43,6 +43,12 @@ class RecoveryTime(JsonRecord):
     at_least_s: float | None = None
     #: The names with too few requests to judge.
     too_rare: Sequence[str] = ()
+    #: Until when users waited for requests that hung in an outage and then failed.
+    timed_out_s: float = 0.0
+    #: When the first outage had ended, if another began later. Only for a single fault.
+    first_after_s: float = 0.0
+    #: Whether the connections that users replaced after the last heal were dropped too.
+    keeps_dropping: bool = False
 
     @classmethod
     def of(cls, evidence: Mapping[str, Any]) -> Self:

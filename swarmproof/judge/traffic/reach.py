@@ -17,6 +17,7 @@ from typing import Final
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.traffic.addresses import Addresses
 from swarmproof.records.run import traffic as recorded
 from swarmproof.records.run.deploys import MIGRATION, Period
 from swarmproof.records.run.faults import QUIET_FROM_S, QUIET_UNTIL_S, FaultRecord
@@ -60,25 +61,24 @@ class Reach:
         if self._commands_fill(start_ns, end_ns):
             self.unobserved = traffic.unobserved or "the plan's commands ran throughout the load"
         self.members = {member.name: member for member in traffic.members}
-        self._by_address = dict.fromkeys(traffic.other_listeners, "")
-        self._by_address |= {address: member.name for member in traffic.members for address in member.addresses}
+        self._addresses = Addresses(traffic)
         #: By member; those that leave the plan are under "".
         self._incoming: dict[str, list[Flow]] = {name: [] for name in ("", *self.members)}
         used = case.destinations
         after_setup_ns = start_ns + min(NS_PER_S, (end_ns - start_ns) // 2)  # the `test_start` listeners of workers
         for flow in self._flows:
-            self._incoming[self._member_at(flow.address) or ""].append(flow)
+            self._incoming[self._addresses.member_at(flow.address) or ""].append(flow)
             if flow.caller == LOAD and _segments([*flow.sent, *flow.received], after_setup_ns, end_ns):
                 used[flow.address] += 1
         #: The users' connections by member, and their other destinations, the most frequent first.
         self._direct: Counter[str] = Counter()
         self.elsewhere: list[str] = []
-        ports = {host_and_port(address)[1] for address in self._by_address}
+        ports = {host_and_port(address)[1] for address in self._addresses.bound}
         for address, count in used.most_common():
-            if name := self._member_at(address):
+            if name := self._addresses.member_at(address):
                 self._direct[name] += count
             # A client of `localhost` tries both address families, and a member may listen on only one.
-            elif not (name is None and self._is_local(address) and host_and_port(address)[1] in ports):
+            elif not (name is None and self._addresses.is_local(address) and host_and_port(address)[1] in ports):
                 self.elsewhere.append(address)
         self.reached = self._follow()
 
@@ -87,13 +87,17 @@ class Reach:
         used = set(+self._direct)
         others = (member for name, member in self.members.items() if name not in used)
         # Replicas can share an address, and a client outside Python may have made connections that nobody saw.
-        is_shared = any(self._by_address[address] in used for member in others for address in member.addresses)
+        is_shared = any(self._addresses.bound[address] in used for member in others for address in member.addresses)
         return set() if self.elsewhere or is_shared or not self._case.destinations else used
 
     def got_only_strays(self, target: str, successes: int) -> bool:
         """Whether the users sent it only a few requests, such as logins, and used another server of this machine."""
         used = [name for name in +self._direct if self.members[name].target == target]
-        if not used or self._traffic.overflow_ns > self._start_ns or not any(map(self._is_local, self.elsewhere)):
+        if (
+            not used
+            or self._traffic.overflow_ns > self._start_ns
+            or not any(map(self._addresses.is_local, self.elsewhere))
+        ):
             return False
         most = max(_segments(self._bursts(name), self._start_ns, self._traffic.to_ns) for name in used)
         is_hidden = any(self.members[name].hidden for name in used)
@@ -127,7 +131,7 @@ class Reach:
 
     def is_server(self, target: str) -> bool:
         """Whether anybody ever sent it data. A worker is sent nothing."""
-        names = {self._member_at(flow.address) for flow in self._traffic.flows if flow.sent}
+        names = {self._addresses.member_at(flow.address) for flow in self._traffic.flows if flow.sent}
         return any(self.members[name].target == target for name in names if name)
 
     def leads_to_member(self, server: str, requests: int, is_redirected: bool) -> bool:
@@ -140,7 +144,9 @@ class Reach:
             if sum(burst.segments for burst in bursts) * (1 - of_users) >= enough:
                 return True
         fetched = (flow.received for flow in self._flows if flow.caller in self.members and flow.address == server)
-        return bool(self._member_at(server)) or any(self._excess(bursts, until_ns) >= enough for bursts in fetched)
+        return bool(self._addresses.member_at(server)) or any(
+            self._excess(bursts, until_ns) >= enough for bursts in fetched
+        )
 
     def _follow(self) -> dict[str, Reached]:
         """Spread the load from where it entered. A way carries no more of it than its source has."""
@@ -208,20 +214,6 @@ class Reach:
     def _bursts(self, name: str, callers: Collection[str] | None = None) -> list[Burst]:
         flows = (flow for flow in self._incoming[name] if callers is None or flow.caller in callers)
         return [burst for flow in flows for burst in (flow.sent or flow.received)]
-
-    def _member_at(self, address: str) -> str | None:
-        """Return the member that gets connections to this address; "" for another program, None if unknown."""
-        host, port = host_and_port(address)
-        if address.startswith(recorded.UNIX) or not port.isdecimal() or not self._is_local(address):
-            return self._by_address.get(address)
-        host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
-        hosts = (host, "::") if ":" in host else (host, "0.0.0.0", "::")
-        names = (self._by_address.get(recorded.address_of(bound, int(port))) for bound in hosts)
-        return next((name for name in names if name is not None), None)
-
-    def _is_local(self, address: str) -> bool:
-        host = host_and_port(address)[0]
-        return address.startswith(recorded.UNIX) or recorded.is_loopback_host(host) or host in self._traffic.local_hosts
 
     def _without_commands(self, flow: Flow) -> Flow:
         """A smoke test or migration is no load, and a service may pass its requests on."""

@@ -73,6 +73,8 @@ class ClassAccount:
     #: By address, the monotonic second of its last success, and of its last failure.
     node_success_s: Counter[str] = field(default_factory=Counter)
     node_failure_s: Counter[str] = field(default_factory=Counter)
+    #: As `nodes`, for the attempts to connect, which include the handshake.
+    node_attempts: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(OUTCOMES)))
 
     def count_for_node(self, address: str, outcome: int, at_ns: int, count: int = 1) -> None:
         self.nodes[address][outcome] += count
@@ -97,6 +99,7 @@ class ClassAccount:
             "unrunnable": sorted(self.unrunnable),
             "requests": dict(self.requests),
             "nodes": dict(self.nodes),
+            "node_attempts": dict(self.node_attempts),
             "node_success_s": dict(self.node_success_s),
             "node_failure_s": dict(self.node_failure_s),
             "raised_calls": self.raised_calls,
@@ -115,7 +118,7 @@ class ClassAccount:
         for name, count in plain.get("tasks", {}).items():
             self.count_task(str(name), int(count))
         self.unrunnable.update(map(str, plain.get("unrunnable", ())))
-        for key, totals in (("requests", self.requests), ("nodes", self.nodes)):
+        for key, totals in (("requests", self.requests), ("nodes", self.nodes), ("node_attempts", self.node_attempts)):
             for name, counts in plain.get(key, {}).items():
                 for outcome in OUTCOMES:
                     totals[str(name)][outcome] += int(counts[outcome])

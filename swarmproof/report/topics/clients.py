@@ -46,8 +46,11 @@ def _requests_text(contents: Contents, replies: Value) -> str:
     besides[some(pushes, "pushed message")] = pushes
     if others := " and ".join(text for text, number in besides.items() if number):
         parts[0] += f" (besides {others})"
-    if total.unknown:
-        parts.append(f"{count(total.unknown)} had an unknown outcome")
+    waiting = min(total.unknown, sum(number for number, _ in contents.latency.unanswered().values()))
+    if unknown := total.unknown - waiting:
+        parts.append(f"{count(unknown)} had an unknown outcome")
+    if waiting:
+        parts.append(f"{count(waiting)} {'was' if waiting == 1 else 'were'} left waiting for a connection or a reply")
     if wrong := wrong_replies(contents):
         parts.append(f"{some(wrong, 'reply')} {'was' if wrong == 1 else 'were'} wrong")
     elif replies is Value.NO:

@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from swarmproof.judge.checks.load.account import ClassLoad, WorkerLoad, classes_of, describe_load, workers_of
 from swarmproof.judge.checks.load.connections import connection_figures, describe_connections
+from swarmproof.judge.checks.load.nodes import nodes_of
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.records.measurements.evidence import USERS_DIED
-from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.roles import Role
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
@@ -57,8 +57,11 @@ def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
     for row in classes:
         if (connections := row.recorded.connections).opened:
             yield "users", f"{row.name}: {describe_connections(connections, len(connections.drops))}"
-    for address, succeeded, failed in _node_rows(classes):
-        yield "node", f"{address}: requests: {succeeded} succeeded, {failed} failed"
+    for node, succeeded, failed, attempts in _node_rows(contents, classes):
+        yield (
+            "node",
+            f"{node}: requests: {succeeded} succeeded, {failed} failed; failed connection attempts: {attempts}",
+        )
     for name, _, counted, held in map(_worker_row, workers):
         yield "worker", f"{name}: requests: {counted} counted by Locust, {held} in the records"
 
@@ -75,7 +78,7 @@ def account_tables(contents: Contents) -> dict[str, Any]:
         "class_columns": _CLASS_COLUMNS,
         "classes": list(map(_class_row, classes)),
         "tasks": tasks,
-        "nodes": _node_rows(classes),
+        "nodes": _node_rows(contents, classes),
         "connections": [
             (name, *(count(row[key]) for key in ("opened", "peak", "held", "dropped", "abandoned")))
             for name, row in figures.items()
@@ -113,13 +116,14 @@ def _class_row(row: ClassLoad) -> tuple[str, ...]:
     return row.name, *map(count, (*users, sum(row.tasks_run.values()), row.succeeded, row.failed))
 
 
-def _node_rows(classes: list[ClassLoad]) -> list[tuple[str, str, str]]:
-    succeeded, failed = Counter[str](), Counter[str]()
-    for user_class in classes:
-        for address, counts in user_class.recorded.nodes.items():
-            succeeded[address] += counts[OK]
-            failed[address] += counts[FAILED] + counts[UNKNOWN]
-    return [(address, count(succeeded[address]), count(failed[address])) for address in succeeded]
+def _node_rows(contents: Contents, classes: list[ClassLoad]) -> list[tuple[str, ...]]:
+    labels = {
+        address: f"{name} ({address})" for address, name in contents.stored.check("load").facts.node_names.items()
+    }
+    return [
+        (labels.get(node.address, node.address), *map(count, (node.succeeded, node.failed, node.failed_attempts)))
+        for node in nodes_of(classes)
+    ]
 
 
 def _worker_row(row: WorkerLoad) -> tuple[str, str, str, str]:

@@ -59,6 +59,10 @@ def recovery_text(contents: Contents) -> str:
         text += f" at worst, in {some(len(faults), 'fault')}"
     elif faults[0].kind in IN_TURN:
         text = f"the longest outage was over after {length}"
+    elif time.first_after_s:
+        text += f" (at first after {at_most(time.first_after_s)}, but another outage followed)"
+    if time.timed_out_s > time.after_s + _RANGE_S:
+        text += f", but some users waited in vain for a reply until {at_most(time.timed_out_s)} after the fault"
     return f"{text} (too rare to judge, or not sent again: {name_some(time.too_rare, 2)})" if time.too_rare else text
 
 

@@ -2,11 +2,14 @@
 
 import pytest
 
+from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.availability.outages import recovery_of
 from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.outages.outage_simulation import CLEAN, STOP, World, checked, result_of
+from tests.judge.outages.test_impact import Load, between
 
 
 def holds(world: World, limit_s: float) -> bool | None:
@@ -110,3 +113,14 @@ def test_only_a_long_wait_is_released_by_the_heal(waited_s, recovery_s):
     sent_ns = world.ns(16 - waited_s)
     world.recorder.record("kv get", sent_ns, sent_ns, world.ns(16), OK)
     assert world.case().impacts[0].recovery_s == pytest.approx(recovery_s, abs=0.2)
+
+
+@pytest.mark.parametrize(("late_per_s", "at_most_s"), [(1, 13), (40, 9)])
+def test_a_trickle_of_late_replies_does_not_end_an_outage(late_per_s: int, at_most_s: float) -> None:
+    """An election lasts from 5 s to 6 s. From the heal at 12 s until 18 s, replies take 2 s."""
+    load = Load(0, 30, [(5, 12)]).send("GET /", 40, between(5, 6), until_s=12)
+    late = [(12 + number / late_per_s, 2.0) for number in range(4 * late_per_s + 1)]
+    for sent_s, took_s in [*late, *((18 + number / 40, 0.005) for number in range(480))]:
+        load.recorder.record("GET /", load.ns(sent_s), load.ns(sent_s), load.ns(sent_s + took_s), OK)
+    recovery = RecoveryTime.of(liveness.check(load.case()).evidence)
+    assert (recovery.first_after_s, recovery.after_s) == pytest.approx((1, at_most_s), abs=0.2)

@@ -10,6 +10,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from pkgutil import resolve_name
 from typing import Any
 
@@ -20,14 +21,22 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
-from swarmproof.judge.checks.availability.reconnections import missing_reconnections, reconnections
+from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_FAILOVER, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
-from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage, State
+from swarmproof.judge.outages.detection import (
+    IN_TURN,
+    MISSING_REQUESTS,
+    ON_START_REQUESTS,
+    RELAPSE_S,
+    Impact,
+    Outage,
+    State,
+)
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.outages.subjects import in_words
@@ -60,7 +69,20 @@ def check(case: Case) -> Check:
         return Check(NAME, NOT_APPLICABLE, "no fault took effect, and no outage was found")
     after_s, _, at_least_s = outages_module.recovery_of(case)
     after_s = None if result.verdict == UNKNOWN else after_s
-    recovery = RecoveryTime(after_s=after_s, at_least_s=at_least_s, too_rare=_too_rare(case))
+    timeouts_s = (
+        outage.timed_out_s - impact.begin_s
+        for impact in case.impacts
+        if impact.fault.kind not in IN_TURN
+        for outage in impact.outages.values()
+    )
+    recovery = RecoveryTime(
+        after_s=after_s,
+        at_least_s=at_least_s,
+        too_rare=_too_rare(case),
+        timed_out_s=round(max([0.0, *timeouts_s]), 4),
+        first_after_s=_first_recovery_s(case.impacts),
+        keeps_dropping=bool(continued_drops(case)),
+    )
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
     if not unplanned:
         return result
@@ -72,6 +94,12 @@ def check(case: Case) -> Check:
         evidence=result.evidence | {outages_module.EVIDENCE: outages_module.rows(case, unplanned)},
         observations=(*result.observations, *outages_module.of_incidents(case, unplanned)),
     )
+
+
+def _first_recovery_s(impacts: Sequence[Impact]) -> float:
+    """Return when the requests first worked for a while, if the only fault caused another outage later; otherwise 0."""
+    periods = impacts[0].downtime if len(impacts) == 1 else []
+    return next((round(end_s, 4) for (_, end_s), (next_s, _) in pairwise(periods) if next_s - end_s >= RELAPSE_S), 0.0)
 
 
 def _with_dependence(case: Case, result: Check) -> Check:

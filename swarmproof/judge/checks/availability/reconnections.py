@@ -6,8 +6,9 @@ from typing import NamedTuple
 from swarmproof.core.advice import Advised
 from swarmproof.core.intervals import joined
 from swarmproof.judge.case import Case
-from swarmproof.judge.holding import holding_classes, reconnected_in
+from swarmproof.judge.holding import holding_classes, peak_open, reconnected_in
 from swarmproof.judge.observations.rules import UNPROVEN_RECOVERY
+from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
 
 
@@ -31,9 +32,24 @@ def reconnections(case: Case) -> Iterator[Reconnection]:
                 yield Reconnection(name, None if back_s is None or is_late else back_s + 1 - impact.begin_s)
 
 
+def continued_drops(case: Case) -> dict[str, int]:
+    """Count the drops after the last heal, for each holding class that lost more connections then than it had."""
+    if not case.impacts:
+        return {}
+    found, healed_s = {}, case.impacts[-1].healed_s
+    for name, account in holding_classes(case.outages.requests.latency).items():
+        drops = sum(count for at_s, count in account.connections.dropped.items() if at_s > healed_s)
+        if drops > peak_open(account.connections):
+            found[name] = drops
+    return found
+
+
 def missing_reconnections(case: Case) -> Iterator[Observation]:
     """The script may not have tried to connect, so this never makes a run invalid."""
     for name in sorted({found.class_name for found in reconnections(case) if found.after_s is None}):
         text = f"not all {name} users were connected again by the recovery deadline or the end of the load"
         step = "let a task call self.client.connect() often, leave out the run time, and see the server's log"
+        if drops := continued_drops(case).get(name):
+            text = f"the connections of {name} kept being dropped: {plural(drops, 'time')} after the last heal"
+            step = "see in the server's log why it ended them"
         yield Observation(UNPROVEN_RECOVERY, name, Advised(text, step, in_full=text))

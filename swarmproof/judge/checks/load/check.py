@@ -65,7 +65,7 @@ def check(case: Case) -> Check | None:
         NAME,
         VALID,
         describe_load(classes, workers, case.info.load) or "the run has no account of its users",
-        evidence,
+        {**evidence, "node_names": nodes.names} if nodes.names else evidence,
         examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
         not_checked=(*_never_ran(classes), *nodes.unchecked()),
         observations=observations,

@@ -3,6 +3,8 @@
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.liveness import doubts_of_writes
 from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, why_script_may_miss
+from swarmproof.judge.checks.load.account import classes_of
+from swarmproof.judge.checks.load.nodes import Nodes
 from swarmproof.judge.checks.performance.evidence import UNIT_HINTS, why_beyond_the_run
 from swarmproof.judge.checks.performance.limits import Limit, Result, misfit
 from swarmproof.judge.observations.accounting import Accounting
@@ -21,7 +23,9 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
     if not holds:
         return Result(at_most_s, False, text)
     named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
-    doubt_s, doubt = max([*doubts_of(case, named | limited_failures), *doubts_of_writes(case)], default=(0.0, ""))
+    nodes = Nodes(case, classes_of(case.latency) if case.latency else [])
+    doubts = [*doubts_of(case, named | limited_failures), *doubts_of_writes(case), *nodes.recovery_doubts()]
+    doubt_s, doubt = max(doubts, default=(0.0, ""))
     if doubt and limit.is_upper and not limit.holds(doubt_s):
         return Result.unknown(limit, doubt, at_most_s)
     # Any such limit demands a recovery, so only a doubtful unit is pointed out.

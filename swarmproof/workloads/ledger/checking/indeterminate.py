@@ -22,6 +22,9 @@ _CHANCE: Final = 0.001
 #: A step that is in flight when a fault begins has been sent at most so long before.
 _IN_FLIGHT_NS: Final = 1_000_000_000
 
+_CEASED: Final = "it stopped working"
+_MOSTLY_OPEN: Final = "most outcomes are unknown"
+
 
 def injected_statuses(step: Step, outcome: int, asked: Asked) -> Iterator[int]:
     """Yield the statuses with which a fault, and not the system, may have given a step this outcome."""
@@ -78,12 +81,13 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     decided = ~is_indeterminate | is_found | declined
     futile, total = ended & ~decided, len(writes.refs)
     stalled = _stalled(writes, futile, decided, outside, asked)
+    problem = _CEASED if stalled else ""
     if not stalled and 2 * (futile & outside).sum() > total:
-        stalled = np.flatnonzero(futile & outside).tolist()
+        stalled, problem = np.flatnonzero(futile & outside).tolist(), _MOSTLY_OPEN
     if rows := stalled or np.flatnonzero(ended & outside).tolist():
         acknowledged = grouped(writes.outcomes.count(ACKNOWLEDGED))
         what = f"{plural(len(rows), 'indeterminate write')} beside {acknowledged} acknowledged"
-        yield _unexplained(name, what, writes.trace(rows[0]), is_stalled=bool(stalled))
+        yield _unexplained(name, what, writes.trace(rows[0]), problem)
 
 
 def edit_observations(name: str, entries: Entries, asked: Asked) -> Iterator[Observation]:
@@ -100,15 +104,15 @@ def edit_observations(name: str, entries: Entries, asked: Asked) -> Iterator[Obs
         if steps:
             acknowledged = int((entries.of_kind(kind) & (entries.outcomes == ACKNOWLEDGED)).sum())
             what = f"{plural(len(steps), noun)} beside {grouped(acknowledged)} acknowledged"
-            yield _unexplained(name, what, steps[0].trace, is_stalled=2 * len(steps) > total)
+            yield _unexplained(name, what, steps[0].trace, _MOSTLY_OPEN if 2 * len(steps) > total else "")
 
 
-def _unexplained(name: str, what: str, example: BlockTrace, *, is_stalled: bool) -> Observation:
+def _unexplained(name: str, what: str, example: BlockTrace, problem: str) -> Observation:
     text = f"no fault explains {what} ({example})".removesuffix(" ()")
-    if not is_stalled:
+    if not problem:
         return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
     remedy = "if that is a refusal, list its status in refused= or call ref.refuse()"
-    return Observation(STALLED_LEDGER, name, Advised(f"{name}: it stopped working: {text}", remedy))
+    return Observation(STALLED_LEDGER, name, Advised(f"{name}: {problem}: {text}", remedy))
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:
