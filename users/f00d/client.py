@@ -8,6 +8,7 @@ from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_expo
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load import options
+from swarmproof.load.calls.connection_counts import count_connection
 from swarmproof.load.client import Client
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.session import Session
@@ -132,6 +133,8 @@ class F00DClient(Client):
         try:
             if not connection.is_open:
                 connection.open(deadline_s=0, attempt_timeout_s=self.connect_timeout_s)
+                if self._reuses:
+                    count_connection(self.user, connection.session)
             msg_id = f"{connection.next_id():016x}"
             data = self.heads[state] + msg_id.encode() + PACKET_TAILS[state]
         except ConnectFailed:

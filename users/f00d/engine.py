@@ -11,6 +11,7 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_MS
+from swarmproof.load.calls.connection_counts import count_connection
 from swarmproof.load.connections.session import Session
 from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
@@ -210,6 +211,7 @@ class F00DEngineConnection(StreamConnection):
         # As the scripted client: connecting is part of an attempt, tried once for each.
         try:
             self.open(deadline_s=0, attempt_timeout_s=self.client.connect_timeout_s)
+            count_connection(self.client.user, self.session)
         except ConnectFailed as failure:
             self.refused(failure)
 

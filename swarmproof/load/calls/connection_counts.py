@@ -15,14 +15,13 @@ from swarmproof.records.tracking.user_life import life_of
 
 
 def count_connection(user: Any, session: Session) -> None:
-    """Count a connection that is ready for the user's tasks, and later its end."""
-    if class_name := _class_in_load(user):
+    """Count a connection that is ready for the user's tasks, and later its end. Lanes may report the same one."""
+    if session.on_end is None and (class_name := _class_in_load(user)):
         account = _account(class_name)
         account.opened[monotonic_ns() // NS_PER_S] += 1
         account.expects_pushes |= defines(user.__class__, "on_push")
-        if session.ended_by is None:
-            session.on_end = partial(_count_end, class_name)
-        else:
+        session.on_end = partial(_count_end, class_name)
+        if session.ended_by is not None:
             _count_end(class_name, session)
 
 

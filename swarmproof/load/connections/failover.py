@@ -15,7 +15,9 @@ from swarmproof.load.connections.node_choice import NodeChoice
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.host import format_address
 from swarmproof.protocols.host_forms import HostForm
+from swarmproof.records.measurements.latency_recorder import FAILED, OK
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.user_life import life_of
 
 #: The range of the interval between two connections to a node that is up but does not serve, as during an election.
 #: It does not grow, because it adds to the measured recovery.
@@ -23,18 +25,19 @@ _REVISIT_S: Final = (0.1, 0.2)
 
 
 class Failover:
-    """Belongs to one user. `on_connected` gets the address of each node that it connects to."""
+    """Belongs to one user. `use_node` gets the address of each node that it connects to."""
 
-    __slots__ = ("_choice", "_dialled_s", "_user", "address", "nodes", "on_connected")
+    __slots__ = ("_choice", "_dialled_s", "_dialling", "_use_node", "_user", "address", "nodes")
 
-    def __init__(self, user: Any, nodes: Sequence[tuple[str, int]], on_connected: Callable[[str], None]) -> None:
+    def __init__(self, user: Any, nodes: Sequence[tuple[str, int]], use_node: Callable[[str], None]) -> None:
         self._user = user
         self.nodes = {format_address(*node): node for node in nodes}
-        self.on_connected = on_connected
+        self._use_node = use_node
         #: The node of the next connection. It is chosen late, since users that never run must not take a turn.
         self.address = ""
         self._choice = NodeChoice(list(self.nodes))
         self._dialled_s: dict[str, float] = {}
+        self._dialling: set[str] = set()
 
     def next_endpoint(self, endpoint: Endpoint) -> Endpoint:
         """Return `endpoint` with the address to dial now."""
@@ -43,8 +46,19 @@ class Failover:
             for address in self.nodes:  # the report also lists the nodes that get no request
                 recorder.evidence.load.classes[type(self._user).__name__].add_node(address)
         self._dialled_s[self.address] = monotonic()
+        self._dialling.add(self.address)
         host, port = self.nodes[self.address]
         return endpoint._replace(host=host, port=port)
+
+    def on_connected(self, address: str) -> None:
+        """Note that the handshake with this node has succeeded."""
+        self._use_node(address)
+        self._count_attempt(address, OK)
+
+    def _count_attempt(self, address: str, outcome: int) -> None:
+        self._dialling.discard(address)
+        if life := life_of(getattr(self._user, "greenlet", None)):  # a ledger's reader is no part of the load
+            recorder.evidence.load.classes[life.class_name].node_attempts[address][outcome] += 1
 
     def move_to(self, address: str) -> None:
         """Use this node for the next connection, or the next one in turn if it is not in the list."""
@@ -54,6 +68,8 @@ class Failover:
 
     def leave(self, endpoint: Endpoint, hint: str = "") -> None:
         """Move on from this node, unless that has already happened. `hint` is the address or URL of a better one."""
+        if endpoint.address in self._dialling:
+            self._count_attempt(endpoint.address, FAILED)
         if endpoint.address == self.address:
             hinted = _address_in(hint)
             self.move_to("" if hinted == self.address else hinted)

@@ -36,7 +36,8 @@ def continued_drops(case: Case) -> dict[str, int]:
     """Count the drops after the last heal, for each holding class that lost more connections then than it had."""
     if not case.impacts:
         return {}
-    found, healed_s = {}, case.impacts[-1].healed_s
+    found: dict[str, int] = {}
+    healed_s = case.impacts[-1].healed_s
     for name, account in holding_classes(case.outages.requests.latency).items():
         drops = sum(count for at_s, count in account.connections.dropped.items() if at_s > healed_s)
         if drops > peak_open(account.connections):
