@@ -21,6 +21,17 @@ _WITH_TLS: Final = {plain: secure for secure, plain in _WITHOUT_TLS.items()}
 _GENERIC: Final = ("tcp", "http", "https")
 #: The other schemes whose URLs are only addresses.
 _BARE: Final = ("ws", "wss", "grpc", "grpcs")
+# TLS setting -> its query parameters: ours first, then those of PyMySQL, redis-py, RabbitMQ, Celery, NATS and etcdctl.
+_TLS_PARAMETERS: Final = {
+    "enabled": ("tls", "ssl", "use_ssl", "usessl"),
+    "ca": ("tls_ca", "ssl_ca", "ssl_ca_certs", "cacertfile", "ca_certs", "cacert", "tlsca"),
+    "cert": ("tls_cert", "ssl_cert", "ssl_certfile", "certfile", "cert", "tlscert"),
+    "key": ("tls_key", "ssl_key", "ssl_keyfile", "keyfile", "key", "tlskey"),
+    "key_password": ("tls_key_password", "ssl_key_password", "ssl_password"),
+    "verify": ("tls_verify", "ssl_verify_cert", "ssl_cert_reqs", "verify"),
+    "check_hostname": ("tls_check_hostname", "ssl_verify_identity", "ssl_check_hostname"),
+}
+_TLS_SETTINGS: Final = {name: setting for setting, names in _TLS_PARAMETERS.items() for name in names}
 
 
 class Node(NamedTuple):
@@ -79,11 +90,17 @@ class HostForm(NamedTuple):
         return HostForm(scheme, target.before or self.before, target.nodes, rest)
 
 
+def tls_setting_of(parameter: str) -> str | None:
+    """Return the TLS setting that a query parameter names, if any."""
+    return _TLS_SETTINGS.get(parameter.lower().replace("-", "_"))
+
+
 def split_tls_query(url: str) -> tuple[str, str]:
     """Separate the client's TLS parameters from a WebSocket URL. Aliases such as `key` may be meant for the server."""
     start, _, query = url.partition("?")
     fields = query.split("&")
-    ours = [field for field in fields if field.lower().replace("-", "_").startswith(("tls_", "ssl_"))]
+    prefixed = [field for field in fields if field.lower().replace("-", "_").startswith(("tls_", "ssl_"))]
+    ours = [field for field in prefixed if tls_setting_of(field.partition("=")[0])]
     if not ours:
         return url, ""
     others = "&".join(field for field in fields if field not in ours)

@@ -4,20 +4,11 @@ import functools
 import os
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from swarmproof.protocols.host_forms import tls_setting_of
+
 if TYPE_CHECKING:
     import ssl
 
-# Setting -> its query parameters: ours first, then those of PyMySQL, redis-py, RabbitMQ, Celery, NATS and etcdctl.
-_PARAMETERS: Final = {
-    "enabled": ("tls", "ssl", "use_ssl", "usessl"),
-    "ca": ("tls_ca", "ssl_ca", "ssl_ca_certs", "cacertfile", "ca_certs", "cacert", "tlsca"),
-    "cert": ("tls_cert", "ssl_cert", "ssl_certfile", "certfile", "cert", "tlscert"),
-    "key": ("tls_key", "ssl_key", "ssl_keyfile", "keyfile", "key", "tlskey"),
-    "key_password": ("tls_key_password", "ssl_key_password", "ssl_password"),
-    "verify": ("tls_verify", "ssl_verify_cert", "ssl_cert_reqs", "verify"),
-    "check_hostname": ("tls_check_hostname", "ssl_verify_identity", "ssl_check_hostname"),
-}
-_SETTINGS: Final = {name: setting for setting, names in _PARAMETERS.items() for name in names}
 _SWITCHES: Final = ("enabled", "verify", "check_hostname")
 _TRUE: Final = ("true", "1", "yes", "on", "required", "cert_required", "optional", "cert_optional", "verify_peer")
 _FALSE: Final = ("false", "0", "no", "off", "none", "cert_none", "verify_none")
@@ -54,7 +45,7 @@ def split_tls(parameters: dict[str, str], *, by_scheme: bool, ca: str = "") -> t
     names: dict[str, str] = {}
     rest = {}
     for name, text in parameters.items():
-        setting = _SETTINGS.get(name.lower().replace("-", "_"))
+        setting = tls_setting_of(name)
         if setting is None:
             rest[name] = text
         elif names.setdefault(setting, name) != name:

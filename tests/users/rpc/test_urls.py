@@ -104,21 +104,27 @@ def test_a_certificate_is_verified_as_far_as_the_url_says(certificates, context,
 def test_a_websocket_server_gets_the_client_certificate_and_the_other_parameters(certificates, context):
     context.verify_mode = ssl.CERT_REQUIRED
     with path_server(context) as (url, paths):
-        host = f"{url}/a?key=%2F&{certificates.query}&tls_check_hostname=false&verify=no"
+        host = f"{url}/a?key=%2F&{certificates.query}&tls_check_hostname=false&verify=no&ssl_session=x"
         with in_process(WebSocketEchoUser, host) as (user, _):
             assert user.client.text()
         with contextlib.closing(WebSocketClientUser(user.environment).client.connect(host, timeout=10)) as ws:
             ws.send("hello")
             assert ws.recv() == "hello"
-    assert paths == ["/a?key=%2F&verify=no"] * 2
+    assert paths == ["/a?key=%2F&verify=no&ssl_session=x"] * 2
 
 
-@pytest.mark.parametrize(
-    "host", ["ws://h?tls_verify=false", "wss://h?tls_verfy=false", "wss://h?tls_verify=maybe", "tls://h:1?room=1"]
-)
+@pytest.mark.parametrize("host", ["ws://h?tls_verify=false", "wss://h?tls_verify=maybe", "tls://h:1?room=1"])
 def test_a_parameter_that_is_not_understood_is_refused(host):
     with pytest.raises(BadHost):
         JsonRpcUser._parse_target(host)
+
+
+def test_a_parameter_that_only_resembles_a_tls_setting_is_for_the_server(context):
+    assert JsonRpcUser._parse_target("ws://h/?ssl_session=x").path == "/?ssl_session=x"
+    with path_server(context) as (url, _), in_process(WebSocketEchoUser, f"{url}/?tls_verfy=false") as (user, _):
+        user.client.connect_deadline_s = 0
+        assert not user.client.text()
+        assert isinstance(user.client.last_failure, CertificateRefused)
 
 
 def test_a_host_that_moves_to_a_target_without_tls_loses_its_tls_parameters():
