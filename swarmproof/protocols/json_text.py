@@ -62,8 +62,8 @@ def allow_long_integers() -> None:
         sys.set_int_max_str_digits(MAX_DIGITS)
 
 
-def read_integer(digits: str) -> int:
-    """For `parse_int`. Raises TooManyDigits."""
+def read_integer(digits: str | bytes) -> int:
+    """Convert decimal digits, also as `parse_int`. Raises TooManyDigits."""
     try:
         return int(digits)
     except ValueError:

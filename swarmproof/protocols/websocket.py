@@ -101,14 +101,6 @@ class _Server(ClosesInsideMessages, ServerProtocol):
     pass
 
 
-#: Most calls are short texts, and looking up their header is cheaper than packing it.
-_CACHED_LENGTHS = 512
-_TEXT_HEADS = tuple(
-    _pack_head(FIN_TEXT, MASKED | length) if length < 126 else _pack_head_16(FIN_TEXT, MASKED | 126, length)
-    for length in range(_CACHED_LENGTHS)
-)
-
-
 class ClientFrames:
     """Masked frames. Masks come from a pool: one call of `random_bytes` for hundreds of them."""
 
@@ -127,9 +119,7 @@ class ClientFrames:
             masks += reversed(_split_masks(self._random_bytes(MASK_POOL_BYTES)))
         mask = masks.pop()
         length = len(data)
-        if first == FIN_TEXT and length < _CACHED_LENGTHS:
-            head = _TEXT_HEADS[length]
-        elif length < 126:
+        if length < 126:
             head = _pack_head(first, MASKED | length)
         elif length < 65_536:
             head = _pack_head_16(first, MASKED | 126, length)

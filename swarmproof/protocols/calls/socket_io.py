@@ -17,7 +17,7 @@ import orjson
 from swarmproof.protocols.calls.codec import MessageCodec, dump_json, parse_json
 from swarmproof.protocols.calls.messages import Message, Push, Reply
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.json_text import TOO_MANY_DIGITS
+from swarmproof.protocols.json_text import TOO_MANY_DIGITS, TooManyDigits, read_integer
 
 _CONNECT, _DISCONNECT, _EVENT, _ACK, _CONNECT_ERROR, _BINARY_EVENT, _BINARY_ACK = range(7)
 _WITH_ATTACHMENTS: Final = {_EVENT: _BINARY_EVENT, _ACK: _BINARY_ACK}
@@ -181,8 +181,8 @@ def _take_offset(event: list[Any], recovery: dict[str, str]) -> None:
 
 def _read_id(digits: bytes) -> int:
     try:
-        return int(digits)
-    except ValueError:
+        return read_integer(digits)
+    except TooManyDigits:
         raise RemoteProtocolError(TOO_MANY_DIGITS) from None
 
 
