@@ -278,10 +278,10 @@ class HttpEngineConnection(StreamConnection):
             super()._on_eof()
 
     def _fail_all(self, pending: dict[Any, Any], failure: RequestFailure, oldest: RequestFailure | None) -> None:
-        if type(failure) is NotTaken and not self._is_stopping:
-            self._ready += [(one.intended_ns, one) for one in pending.values() if type(one) is Request]
+        if type(failure) is NotTaken and not self.slots.is_stopping:
+            self.slots.ready += [(one.intended_ns, one) for one in pending.values() if type(one) is Request]
             pending = {}
-            if self._ready:
+            if self.slots.ready:
                 self.wanted.set()
         super()._fail_all(pending, failure, oldest)
 

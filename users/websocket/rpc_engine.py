@@ -332,10 +332,10 @@ class WebSocketRpcEngineConnection(StreamConnection):
             self.client.dialects_seen.chosen = True
             self._count(good, now_ns)
             self._answered_call_ns = good[-1].call_ns
-            if self._instant:
-                self._ready += [(now_ns, None)] * len(good)
+            if self.slots.is_instant:
+                self.slots.ready += [(now_ns, None)] * len(good)
             else:
-                self._free(len(good), now_ns)
+                self.slots.free(len(good), now_ns)
         if others:
             return self._receive_others(others)
         return self._outgoing()

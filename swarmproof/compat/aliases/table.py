@@ -191,6 +191,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.engine.connection": {
         **_in(":EngineConnection", "Exchange ExchangeLife Lifecycle"),
         **_in(_ADAPTERS, "live new_exchange"),
+        "is_new": "load.engine.slots",
     },
     "load.engine.fast_path": {"Express": ":FastPath"},
     "load.engine.stream": {"StreamExchange": ":StreamConnection"},

@@ -87,7 +87,7 @@ class LongExchange:
             if not self.session.matches_by_id:
                 raise ValueError("stream=True needs replies with ids; treat the further messages as pushes")
             is_setup = client.connector.preparing is not None
-            connection.reply_streams(client.as_push).add(request_id, name, is_permanent=is_setup)
+            connection.router.reply_streams(client.as_push).add(request_id, name, is_permanent=is_setup)
             if answer is not None and answer.name is None:
                 self._stream = request_id
         of_answer = ANY if answer is None else answer.expect

@@ -1,13 +1,12 @@
-"""What every connection to a server has, whoever drives it: opening, sending, matching strays, the end.
+"""The life of a socket with requests in flight: it is opened, written to and closed.
 
-`Connection` (connection.py) is driven by gevent's event loop and carries the requests of scripted users;
-`EngineConnection` (engine/connection.py) is driven by the engine. Both are a `BaseConnection`:
-
-    open()      dials anew with a fresh session; callers that come meanwhile share its luck
-    send()      to the kernel at once; what it does not take is kept and sent as soon as it does. Nobody waits
+    open()      connects with a new session; concurrent callers share the attempt
+    send()      writes without waiting, and buffers what the kernel does not take
     exchange()  sends a request, and waits until a subclass wakes the caller with the reply or a failure
-    the end     the server closes, something goes wrong (`_break`), or the user says goodbye (`close`) and listens a
-                moment longer for what the server still has to say
+    close()     ends the session, and reads a moment longer to see duplicate or late replies
+
+Subclasses do the reading: `Connection` (connection.py) in gevent's event loop, and `EngineConnection`
+(engine/connection.py) in the engine. A message that matches no request goes to the `Router` (routing.py).
 """
 
 import socket
@@ -33,22 +32,20 @@ from swarmproof.load.connections.opening import (
     open_once,
 )
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
+from swarmproof.load.connections.routing import Router
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.strays import OnStray, Strays
-from swarmproof.load.connections.streams import AsPush, Streams
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
-from swarmproof.load.connections.unclaimed_errors import UnclaimedErrors, mark_uncertain
 from swarmproof.load.recording.failures import (
     CheckFailed,
     ConnectFailed,
     ConnectionLost,
     RequestFailure,
-    ServerRefused,
     SetupFailed,
     UserCodeRaised,
 )
 from swarmproof.load.timing.kernel_times import kernel_times
-from swarmproof.protocols.calls.messages import NO_REQUEST, ErrorReply, Push, is_error_without_id
+from swarmproof.protocols.calls.messages import Push
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 
@@ -71,7 +68,7 @@ AFTER_MALFORMED: Final = "connection dropped: another reply on it could not be r
 
 
 class BaseConnection:
-    """A connection to `endpoint` that comes back. What is under way is in `_pending`, by request id, oldest first."""
+    """A connection to `endpoint` that can be reopened. `_pending` has the requests in flight by id, oldest first."""
 
     # All subclasses have slots too. With thousands of connections, speed depends on the memory that a round trip
     # touches, and a dictionary of sixty attributes is spread over forty cache lines.
@@ -80,7 +77,6 @@ class BaseConnection:
         "_by_id",
         "_corked",
         "_gone",
-        "_has_posted",
         "_id",
         "_id_mask",
         "_id_step",
@@ -93,7 +89,6 @@ class BaseConnection:
         "_pending",
         "_receive",
         "_recv",
-        "_refusal",
         "_strays",
         "_timed",
         "_timer_runs",
@@ -108,13 +103,13 @@ class BaseConnection:
         "on_push",
         "on_stray",
         "opened_ns",
+        "router",
         "session",
         "sock",
         "sock_send",
         "timeout_ns",
         "timeout_s",
         "tls_filter",
-        "unclaimed",
         "unsent",
         "user_url",
         "wait",
@@ -162,16 +157,13 @@ class BaseConnection:
         self._answered_call_ns = 0  # when the request that was answered last had been sent
         self.unsent = bytearray()
         self.writing = False  # something is kept in `unsent`
-        self._refusal: str | None = None
-        self._has_posted = False
         self._out: list[bytes] = []  # what callers send while it is corked
         self._corked = False
         self._timer_runs = False
-        self.unclaimed: UnclaimedErrors | None = None
 
     @property
     def label(self) -> str:
-        """Which connection a record speaks of: the server's address and a number of this process."""
+        """The connection's name in records: the server's address and a number of this process."""
         return f"{self.endpoint.address}#{self._lane}"
 
     @property
@@ -227,11 +219,11 @@ class BaseConnection:
         raise NotImplementedError
 
     def _fail_all(self, pending: dict[Any, Any], failure: RequestFailure, oldest: RequestFailure | None) -> None:
-        """Tell those who wait, the one that waited longest first."""
+        """Fail the requests of a lost connection, oldest first."""
         raise NotImplementedError
 
     def _dispose(self) -> None:
-        """Give everything back that an open connection has."""
+        """Release the socket, its watchers and its timers."""
         raise NotImplementedError
 
     def close_later(self, drain_s: float = DRAIN_S) -> None:
@@ -248,7 +240,7 @@ class BaseConnection:
     ) -> None:
         """Connect, trying again until `deadline_s` is over; `on_attempt` hears of each attempt.
 
-        Callers that come while another one connects wait for it and share its luck. Nothing if it is open. Raises
+        Callers that come while another one connects wait for it and share its result. Raises
         ConnectFailed.
         """
         if self.is_open:
@@ -302,6 +294,7 @@ class BaseConnection:
         self.tls_filter = tls
         self._lane, self._id = self.ids.new_lane()
         self._strays = Strays(session, self.ids, self._lane, self.label, self.on_stray)
+        self.router: Router = Router(self._pending, self._strays)
         self.sock = raw
         self.sock_send = raw.send
         # `_now` is when what was read last had come, if the kernel tells, or the present.
@@ -361,7 +354,7 @@ class BaseConnection:
             self.watch_writing(False)
 
     def written(self) -> None:
-        """All that was kept has gone."""
+        """Called when the send buffer has become empty."""
 
     def _wait_until_sent(self) -> None:
         """Wait while too much is kept. Raises ConnectionLost."""
@@ -419,27 +412,17 @@ class BaseConnection:
         if len(self.unsent) > MAX_UNSENT_BYTES:
             self._wait_until_sent()
         self._strays.cancelled(request_id)
-        self._has_posted = True
-        self._send_with_others(data)
-        if not self.is_open:
-            raise ConnectionLost(CLOSED_BY_SERVER)
-
-    def reply_streams(self, as_push: AsPush) -> Streams:
-        """Return the requests of the open connection that may have several replies."""
-        if self._strays.streams is None:
-            self._strays.streams = Streams(self._strays.number_of, as_push)
-        return self._strays.streams
-
-    def note_answer(self, call_ns: int) -> None:
-        """A push has answered the request that was sent at `call_ns`."""
-        self._answered_call_ns = max(self._answered_call_ns, call_ns)
-
-    def _send_with_others(self, data: bytes) -> None:
-        """Send this, together with what others send in the same moment where that is possible."""
+        self.router.has_posted = True
         if self._corked:
             self._out.append(data)
         else:
             self.send(data)
+        if not self.is_open:
+            raise ConnectionLost(CLOSED_BY_SERVER)
+
+    def note_answer(self, call_ns: int) -> None:
+        """A push has answered the request that was sent at `call_ns`."""
+        self._answered_call_ns = max(self._answered_call_ns, call_ns)
 
     def _cancel(self, request_id: Any, call: Any) -> None:
         """Nobody waits any more for the reply to this request."""
@@ -453,41 +436,6 @@ class BaseConnection:
             self._pending[request_id] = empty = Call()
             empty.request_id, empty.call_ns = request_id, call.call_ns
 
-    def _owner(self, reply: Any, size_bytes: int = 0, follows_reply: bool = False) -> Any:
-        """Whose reply without a known id this is, taken out of the pending map. None: nobody's.
-
-        `follows_reply`: the same read has brought a reply whose caller has not run yet.
-        """
-        if not self.is_open:  # a push in the same read has ended it
-            return None
-        pending = self._pending
-        oldest = next(iter(pending), None)
-        if self.ids.can_be_narrowed and not self.has_answered and self._strays.explain_by_width(reply, pending):
-            return None
-        if reply.request_id is None and isinstance(reply, ErrorReply) and self.session.names_requests:
-            if len(pending) == 1 and not self._has_posted:
-                mark_uncertain(reply)
-                self._strays.cancelled(oldest)  # the real reply may still come
-            else:
-                reply = Push("error", error=reply)
-        if self._strays.streams is not None:
-            reply = self._strays.further_reply(reply) or reply
-        if reply.request_id is NO_REQUEST and self.on_push is not None:
-            if pending and self._by_id and is_error_without_id(reply):
-                self.unclaimed = self.unclaimed or UnclaimedErrors(pending, self.on_push)
-                self.unclaimed.hold(reply, size_bytes)
-            else:
-                self.on_push(reply, size_bytes, follows_reply or oldest is not None)
-            return None
-        if reply.request_id is not None or oldest is None:
-            notice = self.session.notice(reply)
-            if notice is not None:
-                self._refusal = notice
-                return None
-            if not self._strays.explain(reply, self.last_id, oldest is not None):
-                return None
-        return pending.pop(oldest)
-
     def ends_at_timeout(self, call_ns: int) -> bool:
         """Whether the timeout of a request that was sent at `call_ns` ends the connection.
 
@@ -496,7 +444,7 @@ class BaseConnection:
         return not self._by_id or (self.failover is not None and self._answered_call_ns < call_ns)
 
     def was_disturbed_by_us(self) -> None:
-        """The server answered what is no request (a ping); for those who foretell replies."""
+        """Called after a pong, so that a subclass does not count it against its prediction of replies."""
 
     # -- the end ---------------------------------------------------------------------------------------------------
 
@@ -523,26 +471,18 @@ class BaseConnection:
         """The connection is over. `oldest` is the failure of the request that waited longest, if it differs."""
         if not self.is_open:
             return
-        if self._refusal is not None:
-            failure, oldest = self._refused(self._refusal), None
+        if announced := self.router.announced_failure(has_answered=bool(self._answered_call_ns)):
+            failure, oldest = announced, None
         if self.failover is not None and not self.session.is_leaving:
             self.leave_node()
         pending, self._pending = self._pending, {}
         self.is_ready, self.session.ended_by = False, oldest or failure
         self._dispose()
-        if self.unclaimed is not None:
-            if errors := list(filter(None, map(self.unclaimed.claim, pending))):
-                oldest = oldest or ConnectionLost(f"{failure}, after {errors[0]}")
-            self.unclaimed.close()
+        if error := self.router.close():
+            oldest = oldest or ConnectionLost(f"{failure}, after {error}")
         if self.session.on_end is not None:
             self.session.on_end(self.session)
         self._fail_all(pending, failure, oldest)
-
-    def _refused(self, notice: str) -> RequestFailure:
-        """What a notice means for the requests under way: only a server that never began has surely done nothing."""
-        if notice == self.session.turned_away and not self._answered_call_ns:
-            return ServerRefused(notice)
-        return ConnectionLost(notice)
 
     def wait_for(self, event: Any, timeout_s: float | None) -> None:
         """Wait for an event of gevent's, but not longer than this connection lives."""
@@ -584,4 +524,4 @@ def _half_close(sock: "_socket.socket") -> None:
     try:
         sock.shutdown(1)  # SHUT_WR: the server sees the end and closes, after what it still had to say
     except OSError:
-        pass  # it was faster
+        pass  # the server has already closed

@@ -145,7 +145,7 @@ class Connection(BaseConnection):
         for reply in replies:
             call = pop(reply.request_id, None)
             if call is None:
-                call = self._owner(reply, (read_bytes + self._partial_bytes) // len(replies), bool(calls))
+                call = self.router.route(self, reply, (read_bytes + self._partial_bytes) // len(replies), bool(calls))
                 if call is None:
                     continue
             # A stamp of the kernel's may lie before the request, by the difference of two clocks.
@@ -208,7 +208,7 @@ class Connection(BaseConnection):
             if wait_ns > 0:
                 self._start_timer(wait_ns)
                 return
-            if self.unclaimed is not None and (error := self.unclaimed.claim(request_id)):
+            if error := self.router.claim_error(request_id):
                 self._cancel(request_id, call)
                 call.fail(request_id, error)
                 continue

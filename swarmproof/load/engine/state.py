@@ -10,8 +10,7 @@ One that was sent and is not answered yet is in one of two places, never in both
 `StreamConnection.move_to_pending` is the only way from the first to the second, and there is none back: a connection
 begins with the first again when nothing is under way.
 
-One that is not sent waits in its connection: `_ready` (it may go as soon as the connection is open), `_backing_off` (it
-is tried again later), `_lost` (its connection is gone, and its failure is still to be told).
+One that is not sent waits in its connection's `slots`.
 
 Why columns: with thousands of connections what a round trip costs is the memory that it touches, since none of it is
 in the processor's cache when a connection's turn comes round. A connection, its lists and its times are objects spread

@@ -142,9 +142,9 @@ class StreamConnection(EngineConnection):
         """The engine need not ask this connection any more, if there is nothing to it but one batch under way."""
         due = self._columns.due[self._fd]
         if (
-            self._instant
+            self.slots.is_instant
             and self._columns.sizes[self._fd]
-            and not (self._later or self._matched or self._answered or self._ready or self.writing)
+            and not (self._later or self._matched or self._answered or self.slots.ready or self.writing)
             and self.tls_filter is None
             and self._timed is None
             and BY_DESCRIPTOR
@@ -217,16 +217,16 @@ class StreamConnection(EngineConnection):
                 self._matched = self.start_of(whole) if due else 0
             freed += self._settle_first(whole, now_ns)
         if not self.is_open:
-            self._free(freed, now_ns)
+            self.slots.free(freed, now_ns)
             return b""
-        if not self._is_stopping:
-            if self._instant:
+        if not self.slots.is_stopping:
+            if self.slots.is_instant:
                 if freed:
-                    self._ready += [(now_ns, None)] * freed
+                    self.slots.ready += [(now_ns, None)] * freed
             elif freed:
-                self._ready += self.next_turns(freed, now_ns)
+                self.slots.ready += self.slots.next_turns(freed, now_ns)
             return self._outgoing()
-        self._finish_if_idle()
+        self.finish_if_idle()
         return b""
 
     def _settle_first(self, whole: int, now_ns: int) -> int:
@@ -248,7 +248,7 @@ class StreamConnection(EngineConnection):
         """Not what was due: from here on the parser reads."""
         self.move_to_pending()
         if freed:
-            self._free(freed, now_ns)
+            self.slots.free(freed, now_ns)
         return self.receive_apart(data)
 
     def next_id(self) -> int:
@@ -288,14 +288,20 @@ class StreamConnection(EngineConnection):
         self._next_trial = FIRST_TRIAL_REPLIES
 
     def _outgoing(self) -> bytes:
-        if not self._is_streaming and self.streams and self._trial <= 0 and self._ready and not self._is_stopping:
+        if (
+            not self._is_streaming
+            and self.streams
+            and self._trial <= 0
+            and self.slots.ready
+            and not self.slots.is_stopping
+        ):
             # Time to try the stream again.
             if not self._pending:
-                if self.at_boundary() and all(request is None for _, request in self._ready):
+                if self.at_boundary() and all(request is None for _, request in self.slots.ready):
                     self._is_streaming = True
-            elif self._instant and not self._reorders:
+            elif self.slots.is_instant and not self._reorders:
                 return b""  # nothing new goes out until all that is under way has come back
-            elif self._instant:
+            elif self.slots.is_instant:
                 self._try_later()
                 self._reorders = False
         return super()._outgoing()
@@ -349,7 +355,7 @@ class StreamConnection(EngineConnection):
     def sweep(self, now_ns: int) -> None:
         if self._is_streaming:
             if not self.is_overdue(now_ns):
-                if self._ready:
+                if self.slots.ready:
                     self.go([])
                 return
             self.move_to_pending()
@@ -364,6 +370,6 @@ class StreamConnection(EngineConnection):
         self._columns.clear(self._fd)
         super()._dispose()
 
-    def _finish_if_idle(self) -> None:
+    def finish_if_idle(self) -> None:
         if not self._columns.sizes[self._fd]:
-            super()._finish_if_idle()
+            super().finish_if_idle()

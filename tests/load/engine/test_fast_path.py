@@ -102,7 +102,7 @@ def test_what_is_answered_as_foretold_is_served_by_descriptor(served: Served) ->
         seen.append(served.requests())
         assert served.connection.on_fast_path is True, number
     assert len(set(seen)) == len(seen), "every request has an id of its own"
-    assert served.successes == 5 * served.connection._depth
+    assert served.successes == 5 * served.connection.slots.depth
     assert served.failures == served.strays == []
 
 
@@ -128,7 +128,7 @@ def test_a_wrong_byte_is_found_by_the_plain_check(served: Served) -> None:
     served.answer(bytes(requests))
     served.await_(lambda: served.failures)
     assert served.failures == ["payload mismatch"]
-    assert served.successes == good + served.connection._depth - 1
+    assert served.successes == good + served.connection.slots.depth - 1
     served.answer(served.requests())  # every place goes on
 
 
@@ -141,7 +141,7 @@ def test_a_reply_in_two_pieces_is_one_good_reply(served: Served) -> None:
         assert not served.connection.on_fast_path
         served.answer(requests[cut:])
         served.answer(served.requests())
-        assert served.successes == good + 2 * served.connection._depth
+        assert served.successes == good + 2 * served.connection.slots.depth
     assert served.failures == served.strays == []
 
 
@@ -159,7 +159,7 @@ def test_more_than_was_due_is_a_good_reply_and_a_stray_one(served: Served) -> No
 def test_silence_is_a_timeout_of_every_place(served: Served) -> None:
     served.connection.timeout_ns = 50_000_000
     served.enter_fast_path()
-    served.await_(lambda: len(served.failures) == served.connection._depth)
+    served.await_(lambda: len(served.failures) == served.connection.slots.depth)
     assert set(served.failures) == {MISSING_TEXT}
     assert not served.connection.on_fast_path
 
@@ -169,7 +169,7 @@ def test_silence_is_a_timeout_of_every_place(served: Served) -> None:
 def test_ends_leave_nothing_in_the_columns(served: Served, end: str, text: str) -> None:
     requests = served.enter_fast_path()
     descriptor = served.connection.descriptor
-    depth = served.connection._depth
+    depth = served.connection.slots.depth
     if end == "hang_up":
         served.hang_up()
         served.await_(lambda: not served.connection.is_open)
@@ -198,9 +198,9 @@ def test_a_reply_and_the_end_that_come_together_are_both_seen(served: Served) ->
     served._server.sendall(requests)
     served._server.shutdown(socket.SHUT_WR)  # it goes on reading: no error tells
     served.await_(lambda: not served.connection.is_open)
-    assert served.successes == good + served.connection._depth
+    assert served.successes == good + served.connection.slots.depth
     assert set(served.failures) <= {CLOSED_TEXT, "connection reset by server"}
-    assert len(served.failures) == served.connection._depth, "those that were sent next"
+    assert len(served.failures) == served.connection.slots.depth, "those that were sent next"
 
 
 def test_a_reset_is_told_as_one() -> None:

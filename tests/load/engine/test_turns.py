@@ -10,8 +10,8 @@ import gevent
 import pytest
 
 from swarmproof.load.engine import loop
-from swarmproof.load.engine.connection import MAX_FAILURES
 from swarmproof.load.engine.loop import TURN_NS, Engine
+from swarmproof.load.engine.slots import MAX_FAILURES
 from swarmproof.load.recording.failures import ConnectionLost
 from tests.load.engine.test_receiving import Talk
 
@@ -213,7 +213,7 @@ def test_a_deep_pipeline_that_is_lost_is_failed_in_parts(deep: Talk) -> None:
         counts.append(len(deep.failures))
     assert counts == [MAX_FAILURES, 2 * MAX_FAILURES, 3 * MAX_FAILURES, 3 * MAX_FAILURES + 1]
     assert set(deep.failures) == {"gone"}
-    assert len(deep.connection._ready) == 3 * MAX_FAILURES + 1, "every place may try again"
+    assert len(deep.connection.slots.ready) == 3 * MAX_FAILURES + 1, "every place may try again"
 
 
 def test_a_deep_pipeline_that_times_out_is_failed_in_parts(deep: Talk) -> None:
