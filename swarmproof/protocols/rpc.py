@@ -223,7 +223,7 @@ def _read_call_reply(message: object) -> RpcReply:
         if result is not None:
             raise RemoteProtocolError(BOTH)
         _check_error(error)
-    return RpcReply(id, result, error, jsonrpc=False)
+    return RpcReply(id, result, error, False)
 
 
 def _read_strict_reply(message: object) -> RpcReply:
@@ -259,7 +259,7 @@ def _check_error(error: object) -> None:
 
 def _is_id(value: object) -> bool:
     # bool is an int in Python, not in JSON.
-    return value is None or (isinstance(value, str | int | float) and not isinstance(value, bool))
+    return value is None or (isinstance(value, (str, int, float)) and type(value) is not bool)
 
 
 # --- the server's side ------------------------------------------------------------------------------------

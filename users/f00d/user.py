@@ -1,12 +1,15 @@
 """Users that act as the controller of F00D devices: toggle, wait for the acknowledgement, try again.
 
-An attempt has a connection and a message id of its own by default, connecting may take 1.0 s
-(`--f00d-connect-timeout`), the acknowledgement 1.5 s (`--f00d-timeout`), and between attempts it waits 0.25 s * 2^(n-1)
-(`--f00d-retry-delay`) and up to 0.1 s more (`--f00d-retry-jitter`). An attempt is repeated when nothing came back; an
-acknowledgement that is *wrong* is a failure at once, never hidden by a retry.
+By default, each attempt has a new connection and message id. An attempt without a reply is retried. A wrong
+acknowledgement fails at once, so that no retry hides it.
+
+    --f00d-connect-timeout   1.0 s to connect
+    --f00d-timeout           1.5 s for the acknowledgement
+    --f00d-retry-delay       0.25 s before the first retry, doubled for each further one
+    --f00d-retry-jitter      up to 0.1 s more
 
 `--ack raw` demands exactly the bytes `ACK`; `--ack any` takes any reply. `--ack framed` demands the
-acknowledgement of this very packet, and with `--f00d-connections reuse` lets `--depth` packets share a connection.
+acknowledgement of the same packet, and with `--f00d-connections reuse` lets `--depth` packets share a connection.
 
 The `toggle` call is in client.py, and the checks of acknowledgements are in session.py.
 """

@@ -62,6 +62,9 @@ class _DecodingSession(Session):
 class WebSocketRpcSession(_DecodingSession, WebSocketSession):
     """Each WebSocket message is one message of the codec."""
 
+    #: Whether a message beyond the size limit only ends the connection. Otherwise it is a violation.
+    tolerates_large_messages = True
+
     def __init__(self, endpoint: Endpoint, codec: MessageCodec) -> None:
         super().__init__(endpoint)
         self.codec = codec
@@ -99,8 +102,9 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
         return super().closing()
 
     def _note_websocket_state(self) -> None:
-        self.is_plain = self.ready and self._ws.between_messages
-        if self._ws.error is not None and self._ws.error.reason == MESSAGE_TOO_BIG:
+        # A subclass that overrides `read` must see every message.
+        self.is_plain = self.ready and self._ws.between_messages and type(self).read is WebSocketRpcSession.read
+        if self._ws.error is not None and self._ws.error.reason == MESSAGE_TOO_BIG and self.tolerates_large_messages:
             self.finished = TOO_LARGE
         else:
             self.error = self.error or self._ws.error

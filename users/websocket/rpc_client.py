@@ -1,7 +1,8 @@
 """The calls and checks of a `WebSocketRpcUser`: a dialect of `MethodClient` for the reference server's protocol.
 
 Unlike `JsonRpcClient`, it sends unique hexadecimal ids and requires the exact reply format of `--dialect`.
-A malformed reply fails only its request, and the connection stays open.
+A malformed reply fails only its request, and the connection stays open. The codec is in
+protocols/calls/reference_rpc.py.
 """
 
 from typing import Any, Final, NamedTuple, cast
@@ -13,21 +14,19 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.recording.servers_words import servers_words
-from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes, error_reply
-from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, error_reply
+from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, RpcAnswer
 from swarmproof.protocols.json_text import dump_json
 from swarmproof.protocols.rpc import (
     INTERNAL_ERROR,
     METHOD_NOT_FOUND,
     Dialect,
     RpcReply,
-    encode_notification,
-    encode_request,
 )
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.rpc.user import MethodClient
 from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
-from swarmproof.users.websocket.rpc_session import DialectsSeen, OtherDialect, RpcAnswer, RpcSession
+from swarmproof.users.websocket.rpc_session import RpcSession
 
 # Codes that may appear in the failure table; a server could invent any number.
 _KNOWN_CODES: Final = frozenset({-32700, -32600, -32601, -32602, -32603})
@@ -97,15 +96,8 @@ class WebSocketRpcClient(MethodClient):
     # -- messages --------------------------------------------------------------------------------------------------
 
     def as_push(self, name: str, reply: Any) -> Push:
-        if self._check_shape(name, reply) is not None:
-            return super().as_push(name, ErrorReply(reply.request_id, SHAPE))
-        if reply.reply.error is not None:
-            return super().as_push(name, error_reply(reply.request_id, reply.reply.error))
-        return Push(name, reply.reply.result, stream=reply.request_id)
-
-    def handle_push(self, row: str, push: Push) -> RequestFailure | None:
-        """Without `on_push`, only the JSON-RPC dialect answers the server's requests."""
-        return super().handle_push(row, push) if self._has_on_push or push.reject else None
+        is_malformed = self._check_shape(name, reply) is not None
+        return super().as_push(name, ErrorReply(reply.request_id, SHAPE) if is_malformed else reply.as_message())
 
     def _session(self) -> Session:
         return RpcSession(self.connection.endpoint, self.dialect, self.dialects_seen)
@@ -113,17 +105,11 @@ class WebSocketRpcClient(MethodClient):
     def _encode(self, request_id: int, request: tuple[Any, ...]) -> tuple[str, bytes, Any]:
         wire_id = f"{request_id:016x}"
         session: Any = self.connection.session
-        if len(request) > 2:  # only `notify` adds a third member
-            if self.dialect != "jsonrpc":
-                raise LocalProtocolError("notifications need --dialect jsonrpc")
-            session.names_requests = True
-            return wire_id, session.frame(encode_notification(*request[:2])), None
-        method, params = request
-        data = session.frame(encode_request(wire_id, method, params, self.dialect))
-        if not isinstance(request, _Call):
-            return wire_id, data, params
+        data = session.frame(session.codec.encode(wire_id, request).decode())  # subclasses may override `frame`
+        if len(request) == 2 and not isinstance(request, _Call):  # one of the reference server's methods
+            return wire_id, data, request[1]
         session.answers_always &= not isinstance(request, _SlowCall)
-        session.names_requests = True  # a script's params may get an error without an id
+        session.codec.allows_null_id = True
         return wire_id, data, request
 
     # -- checks ----------------------------------------------------------------------------------------------------
@@ -159,8 +145,7 @@ class WebSocketRpcClient(MethodClient):
         if isinstance(answer, RpcAnswer):
             if failure := self._check_shape(name, answer):
                 return failure
-            reply = cast(RpcReply, answer.reply)
-            answer = Reply(reply.id, reply.result) if reply.error is None else error_reply(reply.id, reply.error)
+            answer = answer.as_message()
         return super()._check_result(name, answer, sent, expect)
 
     def _check_shape(self, name: str, answer: RpcAnswer) -> RequestFailure | None:

@@ -273,7 +273,8 @@ NAMES: Final[dict[str, Renamed]] = {
     "users.websocket.rpc": {
         "CompressedRpcExchange": ":CompressedRpcEngineConnection",
         "MAX_CLOCK_DIFFERENCE_S": "users.websocket.rpc_checks",
-        **_in("users.websocket.rpc_session", "RpcAnswer RpcSession"),
+        "RpcAnswer": "protocols.calls.reference_rpc",
+        "RpcSession": "users.websocket.rpc_session",
     },
     "users.websocket.rpc_engine": _engine("WebSocketRpc"),
 }

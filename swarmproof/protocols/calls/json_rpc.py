@@ -7,7 +7,7 @@ from swarmproof.protocols.calls.codec import MessageCodec, dump_json, parse_json
 from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, as_bytes, error_reply
 from swarmproof.protocols.errors import RemoteProtocolError
 
-NO_SUCH_METHOD: Final = {"code": -32601, "message": "Method not found"}
+_NO_SUCH_METHOD: Final = {"code": -32601, "message": "Method not found"}
 #: A JavaScript server omits the result of a method that returns `undefined`.
 _WITHOUT_RESULT: Final = frozenset({"jsonrpc", "id", "error"})
 #: Twice as fast as the constructor of a named tuple.
@@ -35,11 +35,7 @@ class JsonRpcCodec(MessageCodec):
             return _new_tuple(Reply, (request_id, message["result"]))
         error = message.get("error")
         if "result" not in message and error is None:
-            # rpc-websockets names its events in "notification".
-            if isinstance(name := message.get("method", message.get("notification")), str):
-                push = Push(name, message.get("params"))
-                if request_id is not None:
-                    push.respond, push.reject = partial(self._respond, request_id), partial(self._reject, request_id)
+            if push := self.read_request(message):
                 return push
             if request_id is None:
                 return Push("message", message)
@@ -55,11 +51,24 @@ class JsonRpcCodec(MessageCodec):
             return Push("message", message)
         return Reply(request_id, message.get("result"))
 
-    def _respond(self, request_id: Any, result: Any) -> None:
+    def read_request(self, message: dict[str, Any]) -> Push | None:
+        """Return a notification or a request of the server, or None if the message names no method."""
+        # rpc-websockets names its events in "notification".
+        name = message["method"] if "method" in message else message.get("notification")
+        if type(name) is not str:
+            return None
+        push = Push(name, message.get("params"))
+        if "id" in message and (request_id := message["id"]) is not None:
+            push.respond, push.reject = partial(self.respond, request_id), partial(self.reject, request_id)
+        return push
+
+    def respond(self, request_id: Any, result: Any) -> None:
+        """Answer a request of the server."""
         self.outbox.append(dump_json({"jsonrpc": "2.0", "id": request_id, "result": result}))
 
-    def _reject(self, request_id: Any) -> None:
-        self.outbox.append(dump_json({"jsonrpc": "2.0", "id": request_id, "error": NO_SUCH_METHOD}))
+    def reject(self, request_id: Any) -> None:
+        """Answer a request of the server that the script does not handle."""
+        self.outbox.append(dump_json({"jsonrpc": "2.0", "id": request_id, "error": _NO_SUCH_METHOD}))
 
 
 def _unusual_id(request_id: Any) -> Any:
