@@ -38,6 +38,9 @@ _ALIKE = bytes.maketrans(b"123456789{", b"000000000[")
 #: For a fast path that cannot afford a call: orjson is exact unless the translated text contains LONG_DIGITS.
 DIGITS_ALIKE: Final = bytes.maketrans(b"-123456789", b"0" * 10)
 LONG_DIGITS: Final = b"0" * 20
+#: A cheaper first test: such a text also has SAMPLED_DIGITS in every fourth byte.
+SAMPLE: Final = slice(3, None, 4)
+SAMPLED_DIGITS: Final = LONG_DIGITS[SAMPLE]
 # Everything that can precede a number looks alike after this table.
 _SEPARATORS_ALIKE = bytes.maketrans(b"[:,\t\r\n", b"      ")
 # The shortest decimal integer that may lie beyond 64 bits (-2**63 has 19 digits, 2**64 has 20).

@@ -87,10 +87,11 @@ _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 _OWN_HEADERS = frozenset(
     ["connection", "upgrade", *(f"sec-websocket-{name}" for name in ("key", "version", "extensions", "protocol"))]
 )
-_split_masks = re.compile(b"....", re.DOTALL).findall
 _pack_head = struct.Struct(">BB").pack
-_pack_head_16 = struct.Struct(">BBH").pack
-_pack_head_64 = struct.Struct(">BBQ").pack
+# With the mask, by the bits of the length.
+_pack_head_7 = struct.Struct(">BB4s").pack
+_pack_head_16 = struct.Struct(">BBH4s").pack
+_pack_head_64 = struct.Struct(">BBQ4s").pack
 
 
 class _Client(ClosesInsideMessages, ClientProtocol):
@@ -114,18 +115,16 @@ class ClientFrames:
 
     def frame(self, first: int, data: bytes) -> bytes:
         """The bytes of one uncompressed message; `first` is FIN and the opcode."""
-        masks = self._masks
-        if not masks:
-            masks += reversed(_split_masks(self._random_bytes(MASK_POOL_BYTES)))
-        mask = masks.pop()
+        if not self._masks:
+            pool = self._random_bytes(MASK_POOL_BYTES)
+            self._masks += reversed(struct.unpack("4s" * (len(pool) // 4), pool))
+        mask = self._masks.pop()
         length = len(data)
         if length < 126:
-            head = _pack_head(first, MASKED | length)
-        elif length < 65_536:
-            head = _pack_head_16(first, MASKED | 126, length)
-        else:
-            head = _pack_head_64(first, MASKED | 127, length)
-        return head + mask + apply_mask(data, mask)
+            return _pack_head_7(first, MASKED + length, mask) + apply_mask(data, mask)
+        if length < 65_536:
+            return _pack_head_16(first, MASKED + 126, length, mask) + apply_mask(data, mask)
+        return _pack_head_64(first, MASKED + 127, length, mask) + apply_mask(data, mask)
 
     def frames(self, first: int, payloads: Sequence[bytes]) -> bytes:
         """As `frame` for each of these (one at least), one after the other; all have the same length."""

@@ -18,7 +18,7 @@ from swarmproof.load.recording.expectations import ANY
 from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.messages import Reply
-from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, load_as_stdlib
+from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, SAMPLE, SAMPLED_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
 from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
@@ -27,6 +27,8 @@ from swarmproof.users.rpc.user import MethodClient
 _FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 _frame: Final = CLIENT_FRAMES.frame
 _new_tuple: Final = tuple.__new__
+_AFTER_SHORT_HEAD: Final = slice(2, None)
+_AFTER_LONG_HEAD: Final = slice(4, None)
 
 
 class JsonRpcClient(MethodClient):
@@ -41,6 +43,8 @@ class JsonRpcClient(MethodClient):
         is_batched = user.uses_websocket and isinstance(self.connection, BatchedConnection)
         has_hooks = self._has_check or self.connector.has_leader_hint
         self.has_fast_path = is_batched and not has_hooks and self.recording.breaker is None
+        # Filling a dict is cheaper than building one. Lanes can share it, since it is encoded at once.
+        self._message: dict[str, Any] = {"jsonrpc": "2.0"}
 
     def call(
         self,
@@ -65,7 +69,8 @@ class JsonRpcClient(MethodClient):
             and (not LISTENERS or skips(request_key(self.request_type, name or method)))
         ):
             request_id = connection.next_id()
-            message = {"jsonrpc": "2.0", "id": request_id, "method": method, "params": params}
+            message = self._message
+            message["id"], message["method"], message["params"] = request_id, method, params
             if params is None:
                 del message["params"]
             try:
@@ -83,10 +88,10 @@ class JsonRpcClient(MethodClient):
         call.call_ns = call.return_ns = 0
         try:
             reply = connection.exchange(request_id, _frame(FIN_TEXT, text), call)
-            failure = None
+            result, failure = reply.payload, None
             if type(reply) is not Reply or expect is ANY:
                 failure = self._check_result(name, reply, None, expect)
-            elif type(result := reply[1]) is dict and type(expect) is dict and expect:
+            elif type(result) is dict and type(expect) is dict and expect:
                 for key in expect:
                     found, wanted = result.get(key, ANY), expect[key]
                     if type(found) is not type(wanted) or found != wanted:
@@ -104,7 +109,7 @@ class JsonRpcClient(MethodClient):
         pace.returned(return_ns)
         self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, 0, reply)
         self.last_failure = None
-        return reply[1]
+        return result
 
     call.__doc__ = MethodClient.call.__doc__
 
@@ -116,11 +121,11 @@ class JsonRpcClient(MethodClient):
 
     def _session(self) -> Session:
         if self.user.uses_websocket and self.connection.endpoint.max_message_bytes >= RECV_BYTES:
-            return _FastSession(self._handshake(), self._codec())
+            return JsonRpcSession(self._handshake(), self._codec())
         return super()._session()
 
 
-class _FastSession(WebSocketRpcSession):
+class JsonRpcSession(WebSocketRpcSession):
     """Reads a result without the codec. It checks no size, so the message limit must be at least one read."""
 
     def read_single_reply(self, data: bytes) -> Reply | None:
@@ -128,15 +133,21 @@ class _FastSession(WebSocketRpcSession):
         if size <= 4 or data[0] != FIN_TEXT or not self.is_plain:
             return None
         length = data[1]
-        if length == size - 2 and length < 126:
-            text = data[2:]
-        elif length == 126 and data[2] << 8 | data[3] == size - 4:
-            text = data[4:]
+        if length < 126 and length == size - 2:
+            text = data[_AFTER_SHORT_HEAD]
+        elif length == 126 and data[2] * 256 + data[3] == size - 4:
+            text = data[_AFTER_LONG_HEAD]
         else:
             return None
         try:
             # `partition` is faster than `find` and `in`.
-            message = load_as_stdlib(text) if text.translate(DIGITS_ALIKE).partition(LONG_DIGITS)[1] else loads(text)
+            if (
+                text[SAMPLE].translate(DIGITS_ALIKE).partition(SAMPLED_DIGITS)[1]
+                and text.translate(DIGITS_ALIKE).partition(LONG_DIGITS)[1]
+            ):
+                message = load_as_stdlib(text)
+            else:
+                message = loads(text)
             request_id = message["id"]
             if "error" not in message and type(request_id) is int:
                 return _new_tuple(Reply, (request_id, message["result"]))

@@ -7,7 +7,7 @@ from swarmproof.core.redaction.messages import secrets_in_headers
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.client import CallClient, age_by
+from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import BaseClient, hurries
 from swarmproof.load.connections.batched import BatchedConnection
@@ -18,7 +18,6 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.expectations import ANY
 from swarmproof.protocols.calls.codec import MessageCodec
 from swarmproof.protocols.calls.framing import Framing
-from swarmproof.protocols.calls.messages import Push
 from swarmproof.protocols.host import Host
 from swarmproof.users.rpc.sessions import StreamRpcSession, WebSocketRpcSession
 from swarmproof.users.websocket.user import WebSocketUser
@@ -41,8 +40,8 @@ class RpcClient(CallClient):
             self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
         # A `WebSocketRpcUser` has neither `check` nor `sent_at`, so its scripts may use these names for tasks.
-        self._is_rpc_user = isinstance(user, RpcUser)
-        self._has_check = self._is_rpc_user and type(user).check is not RpcUser.check
+        self.has_sent_at = is_rpc_user = isinstance(user, RpcUser)
+        self._has_check = is_rpc_user and type(user).check is not RpcUser.check
 
     def _codec(self) -> MessageCodec:
         raise NotImplementedError
@@ -67,9 +66,6 @@ class RpcClient(CallClient):
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         session: Any = self.connection.session
         return request_id, session.pack(session.codec.encode(request_id, request)), request[:2]
-
-    def age_ns(self, push: Push) -> int | None:
-        return age_by(self.user.sent_at, push.payload) if self._is_rpc_user else None
 
 
 class MethodClient(RpcClient):

@@ -28,7 +28,7 @@ from gevent.event import Event
 
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.client import CallClient, age_by
+from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.hooks import PushHooks
 from swarmproof.load.client import Client
 from swarmproof.load.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
@@ -133,6 +133,7 @@ class WebSocketMessagesClient(CallClient):
             self.ids = SmallIds()  # type: ignore[misc]
         super().__init__(user, endpoint)
         self._has_check = type(user).check is not WebSocketMessagesUser.check
+        self.has_sent_at = True
         self._with_results = _WITH_RESULTS.setdefault(user.environment, set())
 
     def request(
@@ -224,9 +225,6 @@ class WebSocketMessagesClient(CallClient):
         if push.error is None:
             push.name = self.user.name_of(push.payload)
         return push.name
-
-    def age_ns(self, push: Push) -> int | None:
-        return age_by(self.user.sent_at, push.payload)
 
     def handle_push(self, row: str, push: Push) -> RequestFailure | None:
         return self._run_check(row, None, push.payload) or super().handle_push(row, push)

@@ -62,7 +62,7 @@ class UnreadPushes:
 
     def add(self, arrival: Arrival, limit_bytes: int) -> None:
         while self._size_bytes > limit_bytes:
-            oldest, _ = self.arrivals.popitem(last=False)
+            oldest, _ = self.arrivals.popitem(False)
             self._size_bytes -= oldest.size_bytes + _OVERHEAD_BYTES
             name, lost_ns = oldest.push.name, self._lost_ns
             lost_ns[name if name in lost_ns or len(lost_ns) < _MAX_LOST_NAMES else None] = oldest.at_ns

@@ -1,7 +1,6 @@
 """The client of any protocol whose messages are those of `swarmproof.protocols.calls.messages`."""
 
-import time
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from functools import cached_property
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple, Self
@@ -60,6 +59,8 @@ class CallClient(Client):
         self.connection.on_push = self.inbox.deliver
         #: Whether the user's `check(sent, received)` examines each reply.
         self._has_check = False
+        #: Whether the user has `sent_at(payload)`, which times pushes.
+        self.has_sent_at = False
 
     def for_lane(self, user: Any) -> Self:
         lane = super().for_lane(user)
@@ -225,10 +226,6 @@ class CallClient(Client):
             push.respond(answer)
         return None
 
-    def age_ns(self, push: Push) -> int | None:
-        """Return how long ago the server sent a push, if the script can tell."""
-        return None
-
     def is_listening_on(self, session: Any) -> bool:
         """Return whether that session is still open. Its loss is a failure, unless the script has closed it."""
         if self.connection.is_open and self.connection.session is session:
@@ -275,12 +272,6 @@ class CallClient(Client):
         self.connection = self._connection_to(endpoint._replace(max_message_bytes=limit_bytes))
         self.connection.on_push = self.inbox.deliver
         self.connector.is_reader = True
-
-
-def age_by(sent_at: Callable[[Any], float | None], payload: Any) -> int | None:
-    """Return the age of a push in nanoseconds, from a script's function that finds its Unix time."""
-    sent_at_s = sent_at(payload)
-    return None if sent_at_s is None else max(0, int(time.time_ns() - sent_at_s * 1e9))
 
 
 def _declared(error: ServerError | NotDone) -> ServerError:

@@ -2,7 +2,8 @@
 
 import weakref
 from collections.abc import Callable
-from time import monotonic_ns
+from operator import attrgetter
+from time import monotonic_ns, time_ns
 from typing import TYPE_CHECKING, Any, Final, Self
 
 import gevent
@@ -26,6 +27,7 @@ MAX_UNWANTED_BYTES: Final = 32 << 20
 FLOOD_BYTES: Final = 16_384
 FLOOD_NS: Final = 2_000_000_000
 
+_latest_request_ns: Final = attrgetter("latest_request_ns")
 _INBOXES: Final["weakref.WeakSet[Inbox]"] = weakref.WeakSet()
 _CLASSES_THAT_ITERATE: Final[set[type]] = set()
 
@@ -194,33 +196,41 @@ class Inbox:
                 connection.send(responses)
 
     def _distribute(self, arrival: Arrival, is_during_request: bool) -> None:
-        connector, push, size_bytes = self._client.connector, arrival.push, arrival.size_bytes
+        client, push = self._client, arrival.push
+        connection, connector = client.connection, client.connector
         if type(push) is not StreamEnd or push.error is not None:
-            self._record(push, size_bytes, arrival.at_ns)
+            self._record(push, arrival.size_bytes, arrival.at_ns)
+        if self.exchanges or self._iterators:
+            self._offer(arrival)
+        # `is_ready` implies the slower test.
+        if connection.is_ready or (connector.is_prepared and not connector.is_reader):
+            if self._trimmed_at_id != connection.last_id:
+                self._discard_before_requests()
+            is_wanted = is_during_request or type(client.user) in _CLASSES_THAT_ITERATE
+            self.unread.add(arrival, MAX_WAITING_BYTES if is_wanted else self._share_bytes or self._new_share_bytes())
+        else:
+            self.unread.add(arrival, self.limit_bytes)
+        if push.error is not None and type(push) is StreamEnd and push.stream in self._setup_streams:
+            connection.lose(SetupFailed(ServerError.of(push.error), "a subscription of on_connect"))
+        self._unchecked_bytes += arrival.size_bytes
+        if self._unchecked_bytes >= FLOOD_BYTES // 2 and not connector.is_reader:
+            self._share_bytes = 0  # the number of users may have changed
+            self._check_for_flood()
+
+    def _offer(self, arrival: Arrival) -> None:
         for exchange in self.exchanges:
             exchange.offer(arrival)
         for known in self._iterators:
             if (iterator := known()) is not None and iterator._session is self._session and not iterator._is_overdue:
                 iterator._offer(arrival)
-        self._keep(arrival, is_during_request)
-        if push.error is not None and type(push) is StreamEnd and push.stream in self._setup_streams:
-            self._client.connection.lose(SetupFailed(ServerError.of(push.error), "a subscription of on_connect"))
-        self._unchecked_bytes += size_bytes
-        if self._unchecked_bytes >= FLOOD_BYTES // 2 and not connector.is_reader:
-            self._share_bytes = 0  # the number of users may have changed
-            self._check_for_flood()
 
-    def _keep(self, arrival: Arrival, is_during_request: bool) -> None:
-        client, limit_bytes = self._client, self.limit_bytes
-        if client.connector.is_prepared and not client.connector.is_reader:
-            if self._trimmed_at_id != (last_id := client.connection.last_id):
-                self._trimmed_at_id = last_id
-                self.unread.discard_before(min(lane.latest_request_ns for lane in self.lanes))
-            if not is_during_request and type(client.user) not in _CLASSES_THAT_ITERATE:
-                if not self._share_bytes:
-                    self._share_bytes = min(limit_bytes, MAX_UNWANTED_BYTES // len(_INBOXES))
-                limit_bytes = self._share_bytes
-        self.unread.add(arrival, limit_bytes)
+    def _discard_before_requests(self) -> None:
+        self._trimmed_at_id = self._client.connection.last_id
+        self.unread.discard_before(min(map(_latest_request_ns, self.lanes)))
+
+    def _new_share_bytes(self) -> int:
+        self._share_bytes = min(MAX_WAITING_BYTES, MAX_UNWANTED_BYTES // len(_INBOXES))
+        return self._share_bytes
 
     def _follow_session(self) -> None:
         connection, connector = self._client.connection, self._client.connector
@@ -232,34 +242,34 @@ class Inbox:
     def _record(self, push: Push, size_bytes: int, now_ns: int) -> None:
         client = self._client
         recording, name = client.push_recording, push.name
-        since_ns, self._previous_ns = self._previous_ns, now_ns
-        age_ns = failure = None
+        previous_ns, self._previous_ns = self._previous_ns, now_ns
+        since_ns: int | None = None
+        failure = None
         connection, connector = client.connection, client.connector
         was_ready, connection.is_ready, connector.is_in_push = connection.is_ready, False, True
         try:
             name = client.row_of(push)
             if push.error is None:
-                age_ns, failure = client.age_ns(push), client.handle_push(name, push)
+                if client.has_sent_at and (sent_at_s := client.user.sent_at(push.payload)) is not None:
+                    since_ns = now_ns - max(0, int(time_ns() - sent_at_s * 1e9))
+                failure = client.handle_push(name, push)
             else:
                 failure = ServerError.of(push.error)
         except RequestFailure as caught:
-            failure = caught
+            since_ns, failure = None, caught
         except Exception as error:
-            failure = UserCodeRaised(error)
+            since_ns, failure = None, UserCodeRaised(error)
         finally:
             connection.is_ready, connector.is_in_push = was_ready and connection.is_open, False
         if connector.is_reader:
             return
-        if age_ns is not None:
-            since_ns = now_ns - age_ns
-        elif failure is None:
+        if failure is not None:
+            recording.failed(name, since_ns or now_ns, since_ns or now_ns, now_ns, failure)
+            return
+        if since_ns is None:
+            since_ns = previous_ns
             recorder.evidence.intervals.add(recording.operation(name))
-        else:
-            since_ns = now_ns
-        if failure is None:
-            recording.succeeded(name, since_ns, since_ns, now_ns, length=size_bytes, response=push.payload)
-        else:
-            recording.failed(name, since_ns, since_ns, now_ns, failure)
+        recording.succeeded(name, since_ns, since_ns, now_ns, size_bytes, push.payload)
 
     def _check_for_flood(self) -> None:
         """Replies wait behind unread pushes, so the times measured on such a connection would be the client's."""

@@ -309,7 +309,8 @@ class BaseConnection:
 
     def write(self, data: bytes | bytearray) -> int:
         """Hand bytes to the kernel; how many it took. Errors: OSError, BlockingIOError when it takes none."""
-        return self.sock_send(data)
+        send = self.sock_send  # CPython 3.11 does not optimize a direct call of a function in a slot
+        return send(data)
 
     def send(self, data: bytes) -> None:
         """Hand `data` to the kernel; what it does not take is kept and sent when it does."""
@@ -397,7 +398,8 @@ class BaseConnection:
                 self._out.append(data)
             else:
                 self.send(data)
-            self.wait()
+            wait = self.wait
+            wait()
         except BaseException:  # killed, or the caller's own gevent.Timeout
             call.greenlet = None
             call.return_ns = monotonic_ns()

@@ -50,7 +50,8 @@ class BatchedConnection(Connection):
             if woken:
                 woken.popleft().switch()
             else:
-                self.wait()
+                wait = self.wait
+                wait()
         except BaseException:  # killed, or the caller's own gevent.Timeout
             call.return_ns = monotonic_ns()
             self._cancel(request_id, call)
@@ -75,7 +76,7 @@ class BatchedConnection(Connection):
         except OSError as error:
             self._break(ConnectionLost(loss(error)))
             return
-        reply = self.session.read_single_reply(data)
+        reply = self.session.read_single_reply(data) if self._pending else None  # or a push is parsed twice
         if reply is None or (call := self._pending.pop(reply.request_id, None)) is None:
             self.handle_data(data)
             return

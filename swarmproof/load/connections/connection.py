@@ -81,7 +81,8 @@ class Connection(BaseConnection):
         """Handle `data`, or else what one read of the socket returns."""
         try:
             if data is None:
-                data = self._recv(RECV_BYTES)
+                recv = self._recv  # CPython 3.11 does not optimize a direct call of a function in a slot
+                data = recv(RECV_BYTES)
             if data and self.tls_filter is not None:
                 plain = self.tls_filter.receive(data)
                 if not plain:
@@ -99,7 +100,8 @@ class Connection(BaseConnection):
             self._on_eof()
             return
         try:
-            replies = self._receive(data)
+            receive = self._receive
+            replies = receive(data)
         except Exception as error:  # a codec of the scenario's own
             self._break(UserCodeRaised(error))
             return
@@ -111,8 +113,8 @@ class Connection(BaseConnection):
         # Before the callers go on: what they ask next belongs on another connection if this one is over.
         if self._error_source.error is not None:
             self._break_malformed(self._error_source.error)
-        elif self._output is not None and self.is_open:
-            chatter = self._output()
+        elif (output := self._output) is not None and self.is_open:
+            chatter = output()
             if chatter:
                 self._send_chatter(chatter)
             if self.session.finished:
@@ -138,14 +140,15 @@ class Connection(BaseConnection):
 
     def _match(self, replies: Any, read_bytes: int = 0) -> list[Call]:
         """Whose replies these are; each has its own then."""
-        now_ns = self._now()
-        timed = self._timed
-        pop = self._pending.pop
+        timed, pending = self._timed, self._pending
+        now_ns = monotonic_ns() if timed is None else self._now()
         calls: list[Call] = []
         for reply in replies:
-            call = pop(reply.request_id, None)
+            call = pending.pop(reply.request_id, None)
             if call is None:
-                call = self.router.route(self, reply, (read_bytes + self._partial_bytes) // len(replies), bool(calls))
+                call = self.router.route(
+                    self, reply, (read_bytes + self._partial_bytes) // len(replies), len(calls) > 0
+                )
                 if call is None:
                     continue
             # A stamp of the kernel's may lie before the request, by the difference of two clocks.

@@ -146,6 +146,8 @@ class Recording:
 
     def operation(self, name: str) -> str:
         """What the histograms call it: "envelope echo"."""
+        if name in self._tallies:
+            return self._tallies[name][0].operation
         return recorder.names.operation(self.request_type, self._shown(name), self.others)
 
     def _row(self, name: str) -> tuple[str, str, str]:
@@ -185,11 +187,15 @@ class Recording:
         if self.breaker is not None:
             self.breaker.succeeded()
         if self.listeners == self.locust_alone:
-            tally, add_intended, add_call, add_returned = self._tallies.get(name) or self.tally_of(name)
-            tally.lengths_sum += length
-            add_intended(intended_ns)
-            add_call(call_ns)
-            add_returned(return_ns)
+            try:
+                tally = self._tallies[name][0]
+            except KeyError:
+                tally = self.tally_of(name)[0]
+            if length:
+                tally.lengths_sum += length
+            tally.intended.append(intended_ns)
+            tally.call.append(call_ns)
+            tally.returned.append(return_ns)
             return
         self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
         if self.node:
@@ -310,9 +316,7 @@ class Recording:
 
     def goes_one_way(self, name: str, return_ns: int = 0) -> None:
         """Count a send that expects no reply, so that its success and its time are not taken for a reply's."""
-        known = self._tallies.get(name)
-        operation = known[0].operation if known else self.operation(name)
-        recorder.evidence.sends[operation][(return_ns or monotonic_ns()) // NS_PER_S] += 1
+        recorder.evidence.sends[self.operation(name)][(return_ns or monotonic_ns()) // NS_PER_S] += 1
 
     def note_listening(self) -> None:
         """A user waits for pushes, so that the verdict can say if none came."""

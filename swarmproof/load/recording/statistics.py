@@ -14,6 +14,7 @@ not fired for what is counted here. Scripted users come here only while nobody b
 it; in the engine other listeners hear of failures only.
 """
 
+import struct
 import time
 from collections import deque
 from collections.abc import Generator, Iterator
@@ -170,10 +171,18 @@ def _as_array(numbers: list[int]) -> Generator[None, None, Ints]:
     array = np.empty(len(numbers), dtype=np.int64)
     while numbers:
         start = max(0, len(numbers) - LARGE)
-        array[start : len(numbers)] = numbers[start:]
+        array[start : len(numbers)] = _packed(numbers[start:])
         del numbers[start:]
         yield
     return array
+
+
+def _packed(numbers: list[int]) -> Any:
+    """Return the numbers in a form that NumPy copies quickly. It takes twice as long to convert a list itself."""
+    try:
+        return np.frombuffer(struct.Struct(f"{len(numbers)}n").pack(*numbers), dtype=np.intp)
+    except struct.error:  # a float, or a 32-bit machine
+        return numbers
 
 
 def feed(entries: Any, intended_ns: Ints, return_ns: Ints, counts: Ints | None, lengths_sum: int) -> None:

@@ -7,11 +7,15 @@ import pytest
 from locust import constant
 
 from swarmproof import JsonRpcUser, WebSocketToolsUser
+from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.calls.graphql_ws import GraphQLCodec
+from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.msgpack_rpc import MsgpackRpcCodec
 from swarmproof.protocols.calls.socket_io import SocketIOCodec
 from swarmproof.protocols.json_text import MAX_DIGITS, TOO_MANY_DIGITS, allow_long_integers
+from swarmproof.protocols.websocket import FIN_TEXT, unmasked_frame
 from swarmproof.records.measurements.violations import PAYLOAD
+from swarmproof.users.rpc.json_rpc_client import JsonRpcSession
 from tests.load.in_process import in_process
 from tests.users.rpc.test_websocket_calls import Guest, answering, violations
 
@@ -90,3 +94,12 @@ def test_message_pack_names_its_range_and_stays_usable():
     with pytest.raises(OverflowError, match="MessagePack"):
         codec.encode(1, ("add", [2**64], True))
     assert codec.encode(1, ("a", [2**64 - 1], True)).hex() == "940001a16191cf" + "ff" * 8
+
+
+@pytest.mark.parametrize("number", [2**64 + 1, -(2**63) - 1])
+def test_the_read_shortcut_keeps_the_shortest_long_integers_exact_at_any_position(number):
+    session = JsonRpcSession(Endpoint("127.0.0.1", 1), JsonRpcCodec())
+    session.is_plain = True
+    for spaces in range(8):
+        text = b'{"id":1,"result":%b%d}' % (b" " * spaces, number)
+        assert session.read_single_reply(unmasked_frame(FIN_TEXT, text)) == (1, number)
