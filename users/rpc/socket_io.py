@@ -1,9 +1,8 @@
 """Socket.IO 3 and 4, on the WebSocket transport."""
 
-import logging
 import re
 from collections.abc import Collection, Sequence
-from functools import cache, cached_property
+from functools import cached_property
 from time import monotonic_ns
 from typing import Any, Final
 
@@ -21,18 +20,8 @@ from swarmproof.users.rpc.credentials import read_credentials
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import RpcClient, RpcUser
 
-logger = logging.getLogger(__name__)
-
 _DEFAULT_PATH: Final = "/socket.io"
 _PARAMETERS: Final = {"EIO": "4", "transport": "websocket"}
-
-
-@cache
-def _warn_of_offsets() -> None:
-    logger.warning(
-        "the Socket.IO server has connection state recovery, so each event has an offset as its last argument; "
-        "to remove it, set volatile_events = () in the user class, or list the server's volatile events there"
-    )
 
 
 class _SocketIOSession(WebSocketRpcSession):
@@ -54,8 +43,6 @@ class _SocketIOSession(WebSocketRpcSession):
 
     def _note_websocket_state(self) -> None:
         super()._note_websocket_state()
-        if self.codec.leaves_offsets:
-            _warn_of_offsets()
         error = self._ws.error
         if error and self._has_custom_path and not self._is_upgraded and not isinstance(error, AccessDenied):
             # JavaScript's client reads a URL's path as the namespace.
@@ -173,9 +160,8 @@ class SocketIOUser(RpcUser):
     #: The protocol has no error replies. An acknowledgement is an error if it is an object with a true value under
     #: this key. Its code is the `code` in or beside that value, or else the value. None leaves errors to `check`.
     error_key: str | None = "error"
-    #: With connection state recovery: all events that the server sends as volatile, or () if there are none. The
-    #: offset is then removed from the other events. With None, it stays as their last argument.
-    volatile_events: Collection[str] | None = None
+    #: With connection state recovery: the events that the server sends as volatile, whose last argument is no offset.
+    volatile_events: Collection[str] = ()
 
     @cached_property
     def _recovery(self) -> dict[str, dict[str, str]]:

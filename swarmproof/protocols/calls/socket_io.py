@@ -22,6 +22,8 @@ from swarmproof.protocols.json_text import TOO_MANY_DIGITS, TooManyDigits, read_
 _CONNECT, _DISCONNECT, _EVENT, _ACK, _CONNECT_ERROR, _BINARY_EVENT, _BINARY_ACK = range(7)
 _WITH_ATTACHMENTS: Final = {_EVENT: _BINARY_EVENT, _ACK: _BINARY_ACK}
 _HEAD: Final = re.compile(rb"4(?:[0-4]|[56](\d{1,9})-)(?:(/[^,]*),?)?(\d+)?")
+#: The offsets of the adapters that have connection state recovery: in memory, Redis Streams and MongoDB.
+_OFFSET: Final = re.compile(r"[\w-]{7}(?:\.[\w-]+)?|\d{13}-\d+|[0-9a-f]{24}", re.ASCII)
 #: The longest delay of a JavaScript timer.
 _MAX_DELAY_MS: Final = 2**31 - 1
 #: Counted for each attachment, so that empty ones cannot fill the memory.
@@ -42,8 +44,7 @@ class SocketIOCodec(MessageCodec):
     """A request is (event, arguments, namespace, whether it gets an acknowledgement).
 
     The first of `namespaces` is the default. `recovery` outlives the connection: by namespace, it has what a server
-    with connection state recovery needs to resume the session. Such a server appends an offset to each event
-    except the `volatile_events`. If those are unknown (None), no argument is removed.
+    with connection state recovery needs to resume the session. Such a server adds no offset to `volatile_events`.
     """
 
     def __init__(
@@ -52,7 +53,7 @@ class SocketIOCodec(MessageCodec):
         auth: dict[str, Any],
         recovery: dict[str, dict[str, str]],
         limit_bytes: int,
-        volatile_events: Collection[str] | None = None,
+        volatile_events: Collection[str] = (),
     ) -> None:
         super().__init__()
         self.ready = False
@@ -132,8 +133,8 @@ class SocketIOCodec(MessageCodec):
         if kind in (_EVENT, _BINARY_EVENT):
             if not (isinstance(body, list) and body and isinstance(body[0], str | int | float)):
                 raise RemoteProtocolError("the event has no name")
-            if namespace in self._recovery and ack_id is None:
-                self._take_offset(body, self._recovery[namespace])
+            if namespace in self._recovery and ack_id is None and body[0] not in self._volatile_events:
+                _take_offset(body, self._recovery[namespace])
             respond = None if ack_id is None else partial(self._respond, namespace, ack_id)
             return Push(event_name(body[0], namespace, self._namespaces[0]), _payload(body[1:]), respond=respond)
         if kind == _DISCONNECT:
@@ -149,19 +150,6 @@ class SocketIOCodec(MessageCodec):
             if isinstance(body.get("pid"), str):
                 self._recovery[namespace] = previous | {"pid": body["pid"]}
         return None
-
-    @property
-    def leaves_offsets(self) -> bool:
-        """Whether the server appends offsets, and payloads include them."""
-        return bool(self._recovery) and self._volatile_events is None
-
-    def _take_offset(self, event: list[Any], recovery: dict[str, str]) -> None:
-        """Nothing in a packet distinguishes an offset from the last argument of a volatile event."""
-        if len(event) > 1 and isinstance(event[-1], str):
-            if self._volatile_events is None:
-                recovery["offset"] = event[-1]  # as in the JavaScript client
-            elif event[0] not in self._volatile_events:
-                recovery["offset"] = event.pop()
 
     def _respond(self, namespace: str, ack_id: int, result: Any) -> None:
         arguments = [] if result is None else list(result) if isinstance(result, tuple) else [result]
@@ -180,6 +168,15 @@ def _ping_limit_s(handshake: dict[str, Any]) -> float:
     delays_ms = [handshake.get(name, 0) for name in ("pingInterval", "pingTimeout")]
     is_stated = all(type(delay_ms) in (int, float) and 0 < delay_ms <= _MAX_DELAY_MS for delay_ms in delays_ms)
     return float(sum(delays_ms)) / 1000 if is_stated else 0.0
+
+
+def _take_offset(event: list[Any], recovery: dict[str, str]) -> None:
+    """Move the last argument to `recovery`. A volatile event has no offset, and only its form can show that."""
+    if len(event) > 1 and isinstance(event[-1], str):
+        if _OFFSET.fullmatch(event[-1]):
+            recovery["offset"] = event.pop()
+        elif not _OFFSET.fullmatch(recovery.get("offset", "")):  # another adapter
+            recovery["offset"] = event[-1]
 
 
 def _read_id(digits: bytes) -> int:

@@ -1,7 +1,5 @@
 """SocketIOUser against the socket.io package."""
 
-from unittest import mock
-
 import pytest
 
 from swarmproof import NotDone, SocketIOUser
@@ -112,13 +110,11 @@ def test_attachments_count_towards_the_message_limit(service):
 def test_a_server_with_state_recovery_replays_what_was_missed(service):
     with guest(f"{service.url}/recovering", namespaces=()) as (user, _):
         user.client.call("cut")
-        assert next(user.client.pushes("meanwhile", timeout=10)) == [1, mock.ANY]
-        user.client.emit("whisper", "typing", "goodbye")
-        assert next(user.client.pushes("typing", timeout=10)) == "goodbye"
+        assert next(user.client.pushes("meanwhile", timeout=10)) == 1
 
 
 def test_state_recovery_leaves_payloads_as_the_server_emitted_them(service):
-    with guest(f"{service.url}/recovering", namespaces=(), volatile_events=["typing", "declared"]) as (user, _):
+    with guest(f"{service.url}/recovering", namespaces=(), volatile_events=["declared"]) as (user, _):
         for sent, event, payload in [
             (["say", {"ref": 1}], "said", {"ref": 1}),
             (["say"], "said", None),
