@@ -78,7 +78,7 @@ def stop_and_compare_answers(page: Page, folder: Path) -> None:
     summary, load = summary_of(contents), contents.info.load
     assert (load.users, load.run_time_s, list(contents.info.thresholds)) == (2, 600, ["rate"])
     expect(page.locator("#summary")).to_have_text(summary.reason)
-    expect(page.locator("#answers .badge")).to_have_text([str(row.value) for row in summary.rows])
+    expect(page.locator("#answers .badge")).to_have_text([row.shown_value for row in summary.rows])
     for text in (*(row.text.removesuffix("(--details)") for row in summary.rows), *summary.next_steps):
         expect(page.locator("#answers")).to_contain_text(text)
 
