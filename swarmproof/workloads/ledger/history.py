@@ -3,15 +3,16 @@
 import struct
 from array import array
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from sys import intern
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.features import FEATURES
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import EventStream, Ints
 from swarmproof.records.histories.block_traces import BlockTrace
@@ -39,9 +40,6 @@ from swarmproof.records.histories.ledgers import (
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.records.storage.formats import LEDGER_FORMAT
 from swarmproof.records.tracking.call_log import request_key
-
-if TYPE_CHECKING:
-    from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
 
 ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1
@@ -210,6 +208,19 @@ class FinalRead:
         return Step(READ, "", None, self.call_ns, LARGEST, ACKNOWLEDGED, "the final read")
 
 
+@dataclass(kw_only=True)
+class Narrowed:
+    """What the ledger of a `Resource` still needs after it was narrowed to what can be judged."""
+
+    #: By what was left out and why, the paths of the objects.
+    skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
+    foreign_edits: int = 0
+    #: The fields that a PUT has omitted. The final read records them, since it may show that they were kept.
+    omitted_fields: set[str] = field(default_factory=set)
+    #: The steps on its objects before any were left out. Their requests were all inside a block.
+    all_steps: list[Step] = field(default_factory=list)
+
+
 @dataclass(slots=True)
 class LedgerHistory:
     writes: Writes = field(default_factory=Writes)
@@ -223,7 +234,7 @@ class LedgerHistory:
     reads_may_be_stale: bool = False
     #: The statuses that its `refused` lists.
     refused_statuses: list[int] = field(default_factory=list)
-    resource: "ResourceFacts | None" = None
+    resource: Narrowed | None = None
     read_problem: ReadProblem | None = None
     #: What the reader reported about it.
     problem_detail: str = ""
@@ -327,8 +338,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
     else:
         ledger.set_problem(ReadProblem.INCOMPLETE)
     if by_kind[RESOURCE]:
-        from swarmproof.workloads.ledger.checking.resource_history import narrow  # it imports this module
-
+        narrow: Callable[[LedgerHistory, list[Event]], Narrowed] = FEATURES["resource-history"]
         ledger.resource = narrow(ledger, by_kind[RESOURCE])
 
 

@@ -11,12 +11,12 @@ from typing import Any, ClassVar, Final
 from locust import HttpUser, events, task
 from locust.exception import RescheduleTask
 
+from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import remember_secret
 from swarmproof.workloads.ledger.readers.read_client import ReadClient, ReadError
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
 from swarmproof.workloads.mixed_load.objects import Created, Interruptions, Objects, Reference
 from swarmproof.workloads.resources.clients import covered
-from swarmproof.workloads.resources.documents import leaves
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field, as_fields
 from swarmproof.workloads.resources.resource import EditedResource

@@ -14,6 +14,7 @@ import requests
 from gevent.lock import RLock
 
 from swarmproof.core.advice import Advised
+from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
@@ -26,14 +27,7 @@ from swarmproof.workloads.ledger.readers.reader import Reader
 from swarmproof.workloads.resources.api import Api, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import (
-    leaves,
-    new_id,
-    token,
-    value_at,
-    with_new_tokens,
-    with_value,
-)
+from swarmproof.workloads.resources.documents import new_id, token, value_at, with_new_tokens, with_value
 from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login
 from swarmproof.workloads.resources.own_objects import Objects

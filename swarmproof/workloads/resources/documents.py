@@ -9,9 +9,9 @@ import zlib
 from collections.abc import Iterator
 from typing import Any, Final
 
+from swarmproof.core.json_members import MAX_DEPTH, leaves
+
 MISSING: Final[Any] = object()
-#: Deeper members are treated as one value.
-_MAX_DEPTH: Final = 6
 _TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 
 
@@ -37,7 +37,7 @@ def members(document: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
     """Yield the dotted path and the value of all that `value_at` can reach, including objects."""
     for name, value in _children(document).items():
         yield f"{prefix}{name}", value
-        if isinstance(value, dict | list) and prefix.count(".") < _MAX_DEPTH:
+        if isinstance(value, dict | list) and prefix.count(".") < MAX_DEPTH:
             yield from members(value, f"{prefix}{name}.")
 
 
@@ -65,15 +65,6 @@ def with_value(document: Any, path: str, value: Any) -> dict[str, Any]:
         inner = inner[name]
     inner[last] = value
     return result
-
-
-def leaves(document: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield the dotted path and the value of each member that is no object."""
-    for name, value in document.items() if isinstance(document, dict) else ():
-        if isinstance(value, dict) and prefix.count(".") < _MAX_DEPTH:
-            yield from leaves(value, f"{prefix}{name}.")
-        else:
-            yield f"{prefix}{name}", value
 
 
 def marker(before: Any, after: Any) -> dict[str, Any]:

@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from swarmproof.core.json_members import leaves
 from swarmproof.workloads.resources import media
-from swarmproof.workloads.resources.documents import MISSING, leaves, members, value_at, with_value
+from swarmproof.workloads.resources.documents import MISSING, members, value_at, with_value
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.templates import fill

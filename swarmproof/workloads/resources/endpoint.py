@@ -6,10 +6,10 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Final
 from urllib.parse import parse_qsl, quote
 
+from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
 from swarmproof.workloads.resources import media
 from swarmproof.workloads.resources.templates import Placeholder, fill, parts_of
 
-PLACEHOLDER: Final = re.compile(r"\{([^{}/]+)\}")
 _TEMPLATE: Final = re.compile(r"(/([^{}/?#\s]|\{[^{}/]+\})*)+")
 _METHODS: Final = ("GET", "POST", "PUT", "PATCH", "DELETE")
 

@@ -9,8 +9,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
+from swarmproof.core.json_members import leaves
 from swarmproof.workloads.resources.api import Exchange, Unproved
-from swarmproof.workloads.resources.documents import is_token, leaves, members, name_of, value_at
+from swarmproof.workloads.resources.documents import is_token, members, name_of, value_at
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.ids import is_id
 from swarmproof.workloads.resources.routes import Routes

@@ -6,7 +6,8 @@ from collections.abc import Callable
 from typing import Any, Final
 from urllib.parse import parse_qsl, urlencode
 
-from swarmproof.workloads.resources.documents import leaves, with_value
+from swarmproof.core.json_members import leaves
+from swarmproof.workloads.resources.documents import with_value
 
 JSON: Final = "application/json"
 MERGE_PATCH: Final = "application/merge-patch+json"

@@ -9,7 +9,8 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Any
 
-from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, members, name_of, value_at
+from swarmproof.core.json_members import leaves
+from swarmproof.workloads.resources.documents import MISSING, is_token, members, name_of, value_at
 from swarmproof.workloads.resources.fields import Field
 
 

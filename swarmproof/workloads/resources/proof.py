@@ -11,18 +11,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
 from swarmproof.workloads.resources.api import ABSENT, Exchange, Transcript, Unproved
-from swarmproof.workloads.resources.documents import (
-    MISSING,
-    is_empty,
-    is_object,
-    is_token,
-    leaves,
-    marker,
-    members,
-    value_at,
-)
+from swarmproof.workloads.resources.documents import MISSING, is_empty, is_object, is_token, marker, members, value_at
 from swarmproof.workloads.resources.fields import Field, as_fields
 from swarmproof.workloads.resources.own_objects import RETRY_PAUSES_S, Object, Objects
 from swarmproof.workloads.resources.places import Places, places_of

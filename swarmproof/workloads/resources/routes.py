@@ -1,18 +1,17 @@
 """The endpoints of a resource, and how the placeholders of their paths are filled and recognized."""
 
 import contextlib
-import functools
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Literal
 from urllib.parse import parse_qs, quote, unquote
 
+from swarmproof.workloads.ledger.request_paths import PLACEHOLDER, path_pattern
 from swarmproof.workloads.resources.documents import is_token, value_at
-from swarmproof.workloads.resources.endpoint import PLACEHOLDER, Endpoint, Request, filled_path, is_template
+from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path, is_template
 from swarmproof.workloads.resources.ids import Origin, id_sources, is_id
 from swarmproof.workloads.resources.templates import Interpolated, Placeholder
 
-_ID_SEGMENT: Final = re.compile(r"(?<![^/])(?!v\d/)[^/\d]*\d[^/]*")
 #: By argument: its methods, an example, and the arguments of `Endpoint` that apply besides the query and the headers.
 _ROLES: Final = {
     "create": (("POST", "PUT"), "POST /notes", ("media_type",)),
@@ -130,7 +129,7 @@ class Routes:
     def _in_url(self, placeholder: str, url: str) -> str:
         """Behind a proxy, the URL may have another host and prefix. Only the id is taken from it."""
         path = re.split("[?#]", url)[0].rstrip("/")
-        if placeholder in self.names and (match := re.search(f"{_pattern(self.item)}$", path)):
+        if placeholder in self.names and (match := re.search(f"{path_pattern(self.item)}$", path)):
             return unquote(match[self.names.index(placeholder) + 1])
         return unquote(path.rpartition("/")[2])
 
@@ -170,38 +169,17 @@ def key_of(path: str) -> str:
     return unquote(path).rstrip("/")
 
 
-def _pattern(template: str) -> str:
-    parts = PLACEHOLDER.split(template.rstrip("/"))
-    return "".join("([^/]+)" if place % 2 else re.escape(part) for place, part in enumerate(parts))
-
-
-def shape_of(path: str) -> str:
-    """Return the path with `{id}` for each segment that has a digit, except a version such as v1."""
-    return _ID_SEGMENT.sub("{id}", path)
-
-
-def matches(templates: tuple[str, ...], request: str) -> bool:
-    """Return whether a request fits a template such as "POST /notes/{id}/archive", after any prefix of its path."""
-    return bool(templates and _requests(templates).fullmatch(request))
-
-
-@functools.cache
-def _requests(templates: tuple[str, ...]) -> re.Pattern[str]:
-    parts = (template.partition(" ") for template in templates)
-    return re.compile("|".join(f"{re.escape(method)} (?:/.*)?{_pattern(path)}/?" for method, _, path in parts if path))
-
-
 class Matcher:
     """Recognizes a resource's paths, as they are sent: with their percent signs."""
 
     def __init__(self, routes: Routes) -> None:
         self._names = routes.names
         self._create_names = routes.create.names
-        self._create = re.compile(f"{_pattern(routes.create.path)}/?")
-        self._item = re.compile(f"({_pattern(routes.item)})(/.*)?")
-        self._aliases = [(edit.method, re.compile(f"{_pattern(edit.path)}/?")) for edit in routes.aliases]
+        self._create = re.compile(f"{path_pattern(routes.create.path)}/?")
+        self._item = re.compile(f"({path_pattern(routes.item)})(/.*)?")
+        self._aliases = [(edit.method, re.compile(f"{path_pattern(edit.path)}/?")) for edit in routes.aliases]
         steps = routes.item.rstrip("/").split("/")
-        parents = [_pattern("/".join(steps[:end])) for end in range(2, len(steps))]
+        parents = [path_pattern("/".join(steps[:end])) for end in range(2, len(steps))]
         self._parent = re.compile(f"(?:{'|'.join(parents) or '(?!)'})/?")
 
     def create(self, path: str) -> dict[str, str] | None:

@@ -25,7 +25,7 @@ from swarmproof.commands.new.api.refusals import (
     why_field_is_refused,
     words,
 )
-from swarmproof.workloads.resources.documents import leaves
+from swarmproof.core.json_members import leaves
 from swarmproof.workloads.resources.templates import TEXT, Placeholder, Text
 
 #: Of one body. Required members that contain themselves end here.

@@ -16,7 +16,8 @@ from swarmproof.commands.new.api.paths import Paths, Route, named, named_like, p
 from swarmproof.commands.new.api.refusals import noun, why_operation_is_refused, why_path_is_refused, words
 from swarmproof.commands.new.api.skips import Skip, SkipKind
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.workloads.resources.endpoint import PLACEHOLDER, Endpoint
+from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
+from swarmproof.workloads.resources.endpoint import Endpoint
 
 #: Each takes about 20 requests, and the locustfile must stay readable.
 MAX_TRIED: Final = 100

@@ -10,8 +10,8 @@ from typing import Any, Final
 from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.description import Unusable
 from swarmproof.commands.new.api.refusals import words
+from swarmproof.core.json_members import leaves
 from swarmproof.workloads.resources.api import Exchange
-from swarmproof.workloads.resources.documents import leaves
 
 _COUNTS: Final = frozenset({"count", "total"})
 

@@ -15,9 +15,11 @@ from swarmproof.commands.new.api.description import Description, Unusable
 from swarmproof.commands.new.api.operations import Declared
 from swarmproof.commands.new.api.recipe import Recipe
 from swarmproof.commands.new.api.refusals import is_name, noun, words
+from swarmproof.core.json_members import leaves
+from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
 from swarmproof.workloads.resources.api import Exchange
-from swarmproof.workloads.resources.documents import is_token, leaves, members, token, value_at
-from swarmproof.workloads.resources.endpoint import PLACEHOLDER, Endpoint
+from swarmproof.workloads.resources.documents import is_token, members, token, value_at
+from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.ids import IdSource, Origin
 from swarmproof.workloads.resources.templates import parts_of
 

@@ -10,7 +10,7 @@ from swarmproof.commands.new.api.description import METHODS, Description, Unusab
 from swarmproof.commands.new.api.operations import Operation, results
 from swarmproof.commands.new.api.refusals import noun, why_path_is_refused
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.workloads.resources.endpoint import PLACEHOLDER
+from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
 
 _MAX_PATH_CHARS: Final = 300
 _MAX_PLACEHOLDERS: Final = 6

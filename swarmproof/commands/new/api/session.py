@@ -24,12 +24,13 @@ import urllib3
 
 from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import HIDDEN, redact, remember_secret
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.ending import terminating_signals
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
-from swarmproof.workloads.resources.documents import is_token, leaves, marker, members, name_of
+from swarmproof.workloads.resources.documents import is_token, marker, members, name_of
 from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path
 from swarmproof.workloads.resources.own_objects import delete_current
 from swarmproof.workloads.resources.routes import Matcher, Routes

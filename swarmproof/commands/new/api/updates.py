@@ -15,9 +15,10 @@ from swarmproof.commands.new.api.operations import Declared
 from swarmproof.commands.new.api.pacing import affordable_fields
 from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_member
 from swarmproof.commands.new.api.session import duration_s
+from swarmproof.core.json_members import leaves
 from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.resources.api import ABSENT, Exchange
-from swarmproof.workloads.resources.documents import MISSING, is_token, leaves, members, value_at
+from swarmproof.workloads.resources.documents import MISSING, is_token, members, value_at
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import IdSource
 from swarmproof.workloads.resources.proof import CREATE, UPDATE, ResourceProof

@@ -3,9 +3,10 @@
 The set checker cannot match these writes, because it knows neither server ids nor followers.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
+from swarmproof.core.features import FEATURES
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.run_events import RunEvents
@@ -15,10 +16,18 @@ from swarmproof.records.histories.ledgers import DECLARE, PROOF
 from swarmproof.workloads.ledger.checking import acknowledgements, doubts
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
-from swarmproof.workloads.ledger.checking.findings import Cause, Doubt, conclude
-from swarmproof.workloads.ledger.checking.resource_checks import resource_checks, resource_doubts
+from swarmproof.workloads.ledger.checking.findings import Cause, Conclusion, Doubt, conclude
 from swarmproof.workloads.ledger.checking.summary import as_check, with_finding
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
+
+
+@dataclass(frozen=True)
+class ResourceChecker:
+    """What a `Resource` adds to the check of its ledger."""
+
+    doubts: Callable[[Audit], Iterator[Doubt]]
+    #: Returns the ledger's check with its amendments, followed by further ones.
+    checks: Callable[[Audit, Conclusion, Check], list[Check]]
 
 
 class LedgerChecker(Checker):
@@ -47,17 +56,19 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
     while waiting:
         name = min(waiting, key=lambda name: waiting[name].follows in waiting)
         audit = Audit(name, ledgers, asked, *leaders.get(waiting.pop(name).follows, (None, "")))
-        conclusion = conclude(audit.findings, _doubts_about(audit))
+        resource: ResourceChecker | None = FEATURES["resource-checker"] if audit.ledger.resource else None
+        conclusion = conclude(audit.findings, _doubts_about(audit, resource))
         leaders[name] = audit, conclusion.gap
         check = as_check(audit, conclusion)
-        check, *races = resource_checks(audit, conclusion, check) if audit.ledger.resource else [check]
+        check, *races = resource.checks(audit, conclusion, check) if resource else [check]
         checks += [with_finding(audit, conclusion, check), *races]
     return checks
 
 
-def _doubts_about(audit: Audit) -> Iterator[Doubt]:
+def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Doubt]:
     """No source changes the audit, so their order does not matter."""
-    yield from resource_doubts(audit)
+    if resource:
+        yield from resource.doubts(audit)
     yield from acknowledgements.nothing_acknowledged(audit)
     if audit.tally is None:
         yield Doubt(Cause.NOT_COMPARABLE, audit.obstacle)

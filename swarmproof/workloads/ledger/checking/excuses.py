@@ -20,7 +20,7 @@ from swarmproof.workloads.ledger.checking.evidence import entries
 from swarmproof.workloads.ledger.checking.findings import LOST, LOST_EDITS, STALE_READS, WRONG_CONTENTS, Cause, Doubt
 from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED
-from swarmproof.workloads.resources.routes import shape_of
+from swarmproof.workloads.ledger.request_paths import shape_of
 
 #: What HTTP defines these methods to do. Any other request may do either.
 _EFFECTS: Final = {"DELETE": DELETE, "PUT": CHANGE, "PATCH": CHANGE}

@@ -18,6 +18,7 @@ from swarmproof.records.histories.ledgers import CHANGE, STALE_RESPONSES, UNSEEN
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.acknowledgements import advice_for, why_unacknowledged
 from swarmproof.workloads.ledger.checking.audit import Audit
+from swarmproof.workloads.ledger.checking.checker import ResourceChecker
 from swarmproof.workloads.ledger.checking.findings import (
     LOST_EDITS,
     STALE_READS,
@@ -60,9 +61,8 @@ def deleted_unread(facts: ResourceFacts, asked: Asked) -> int:
 
 def resource_doubts(audit: Audit) -> Iterator[Doubt]:
     """Doubt all findings if the requests of a resource are not understood, and a pass if too much was left out."""
-    ledger = audit.ledger
-    if (facts := ledger.resource) is None:
-        return
+    ledger, facts = audit.ledger, audit.ledger.resource
+    assert isinstance(facts, ResourceFacts)
     findings, why = audit.of(*audit.findings), facts.doubt
     excuses = facts.excuses | {name for name, span in facts.expiries.items() if not _has_fault(audit.asked, *span)}
     if not facts.proof:
@@ -106,7 +106,7 @@ def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
 def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[Check]:
     """`check` is that of the ledger alone."""
     name, facts = audit.name, audit.ledger.resource
-    assert facts is not None
+    assert isinstance(facts, ResourceFacts)
     unread = deleted_unread(facts, audit.asked)
     check = _with_duplicates(name, audit.ledger, facts, _reworded(name, facts, conclusion, check))
     _recount(audit, conclusion, check, unread)
@@ -330,3 +330,6 @@ def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
         check.not_checked = (f"{subject} in {name}: too few pairs counted",)
         check.observations = (Observation(notes.UNTRIED_RACE, name, check.reason),)
     return check
+
+
+CHECKER: Final = ResourceChecker(resource_doubts, resource_checks)

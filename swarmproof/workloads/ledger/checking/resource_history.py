@@ -23,14 +23,14 @@ from swarmproof.workloads.ledger.checking.partial_updates import (
 from swarmproof.workloads.ledger.checking.resource_links import Fate, Links, advice, describe
 from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHistory, only_fields
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Step, Steps
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Narrowed, Step, Steps
 
 _MISREAD: Final = "it was absent or differed in its last read before the script removed it"
 _ALL_EDITS: Final = "edits and deletions"
 
 
 @dataclass
-class ResourceFacts:
+class ResourceFacts(Narrowed):
     """The notes of one resource, and what was left out because of them."""
 
     plan: dict[str, Any] = field(default_factory=dict)
@@ -43,8 +43,6 @@ class ResourceFacts:
     absences: list[dict[str, Any]] = field(default_factory=list)
     #: The fields that `new api` had proved, and that no edit of this test has changed.
     frozen_fields: list[str] = field(default_factory=list)
-    #: By what was left out and why, the paths of the objects.
-    skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
     #: The objects of which nothing is required.
     released: set[str] = field(default_factory=set)
     #: Further things that are not checked; requests that may have changed any object; why nothing can be trusted.
@@ -57,9 +55,6 @@ class ResourceFacts:
     suspects: dict[str, str] = field(default_factory=dict)
     #: For each DELETE that would succeed without its object too, the time since the read just before it, if any.
     blind_deletions: list[tuple[int, int] | None] = field(default_factory=list)
-    foreign_edits: int = 0
-    #: The fields that a PUT has omitted. The final read records them, since it may show that they were kept.
-    omitted_fields: set[str] = field(default_factory=set)
     #: Some create has sent a unique text in a checked field, by which a duplicate would be recognized.
     has_unique_creates: bool = False
     #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
@@ -70,8 +65,6 @@ class ResourceFacts:
     unedited_fields: list[str] = field(default_factory=list)
     #: The paths that remain after the clean-up. Without one, those that outlasted a DELETE of swarmproof or the script.
     left_behind: list[str] = field(default_factory=list)
-    #: The steps on its objects before any were left out. Their requests were all inside a block.
-    all_steps: list[Step] = field(default_factory=list)
 
 
 def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:

@@ -8,7 +8,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from swarmproof.core.advice import Advised
-from swarmproof.workloads.resources.documents import leaves
+from swarmproof.core.json_members import leaves
 
 _MAX_PAGE_BYTES: Final = 4 << 20
 

@@ -30,7 +30,7 @@ from swarmproof.workloads.ledger.readers.read_writes import (
 )
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
-from swarmproof.workloads.resources.routes import matches, shape_of
+from swarmproof.workloads.ledger.request_paths import matches, shape_of
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger

@@ -24,7 +24,7 @@ from swarmproof.records.histories.ledgers import OutsideRequests
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import MAX_SKIPPED, SKIPPED, Moment, request_key
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery, Kind
-from swarmproof.workloads.resources.routes import shape_of
+from swarmproof.workloads.ledger.request_paths import shape_of
 
 _REPORT_KEY: Final = "swarmproof_outside"
 #: A request is examined when so many have followed it, so that the script has seen it; more if it has not ended.

@@ -18,6 +18,7 @@ from weakref import WeakKeyDictionary
 
 import gevent
 
+from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import values_of
@@ -26,16 +27,17 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
+from swarmproof.workloads.ledger.request_paths import matches, shape_of
 from swarmproof.workloads.resources.api import ABSENT, Exchange, headers_of
 from swarmproof.workloads.resources.clients import WRITING, Call
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import MISSING, leaves, marker, trait_of, value_at
+from swarmproof.workloads.resources.documents import MISSING, marker, trait_of, value_at
 from swarmproof.workloads.resources.endpoint import filled_path
 from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login, mail
 from swarmproof.workloads.resources.observing.relations import Relations
 from swarmproof.workloads.resources.observing.values import changed_fields, sent_values, shown_values, unsure_fields
-from swarmproof.workloads.resources.routes import Matcher, key_of, matches, shape_of
+from swarmproof.workloads.resources.routes import Matcher, key_of
 from swarmproof.workloads.resources.templates import Placeholder
 
 #: A number, a duration or a date.

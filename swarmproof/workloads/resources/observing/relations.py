@@ -8,11 +8,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
+from swarmproof.workloads.ledger.request_paths import matches, shape_of
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import is_token, leaves, trait_of
-from swarmproof.workloads.resources.routes import key_of, matches, shape_of
+from swarmproof.workloads.resources.documents import is_token, trait_of
+from swarmproof.workloads.resources.routes import key_of
 
 #: A process remembers so many references, and as many texts and cursors.
 _MAX_REFERENCES: Final = 400_000
