@@ -13,6 +13,7 @@ from swarmproof.report.text.printer import Printer
 from swarmproof.running.launcher.inspection import LocustfileInfo
 from swarmproof.running.launcher.pods.files import Bundle, make_bundle
 from swarmproof.running.launcher.pods.job import WorkerJob, check_permissions
+from swarmproof.running.launcher.remote_workers import RemoteWorkers
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.load import choose_hosts
 from swarmproof.running.load_hosts import environment_for
@@ -136,6 +137,11 @@ class PodWorkers:
                 f"the locustfile reads {', '.join(missing)}, which the workers do not get from this shell; "
                 "name what they need in `variables` of [load.kubernetes]"
             )
+
+
+def plan_workers(resolved: ResolvedPlan, table: KubernetesTable, printer: Printer) -> RemoteWorkers:
+    """The entry point `pod-workers`."""
+    return PodWorkers(resolved, table, printer)
 
 
 def _texts(values: Iterable[object]) -> Iterator[str]:

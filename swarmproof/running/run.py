@@ -5,15 +5,16 @@ The first Ctrl-C ends the load early and still gives a verdict; a second one, SI
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from typing import TYPE_CHECKING
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.features import FEATURES
 from swarmproof.core.redaction.logs import set_logs_private
 from swarmproof.faults.kinds.deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.running.dry_run import print_plan
+from swarmproof.running.launcher.remote_workers import RemoteWorkers
 from swarmproof.running.load import choose_hosts
 from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.performance_report import print_performance_report
@@ -24,9 +25,6 @@ from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.runtime.errors import TargetError
-
-if TYPE_CHECKING:
-    from swarmproof.running.pod_workers import PodWorkers
 
 __all__ = ["HarnessFailed", "LoadRefused", "RunRequest", "Session", "run", "supervise"]
 
@@ -90,17 +88,16 @@ def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
     return resolved
 
 
-def _pod_workers(resolved: ResolvedPlan, printer: Printer) -> "PodWorkers | None":
+def _pod_workers(resolved: ResolvedPlan, printer: Printer) -> RemoteWorkers | None:
     if (table := resolved.plan.load.kubernetes) is None:
         return None
-    from swarmproof.running.pod_workers import PodWorkers  # other runs need not import it
-
-    return PodWorkers(resolved, table, printer)
+    workers: RemoteWorkers = FEATURES["pod-workers"](resolved, table, printer)
+    return workers
 
 
 @contextmanager
 def _start(
-    request: RunRequest, resolved: ResolvedPlan, printer: Printer, pod_workers: "PodWorkers | None"
+    request: RunRequest, resolved: ResolvedPlan, printer: Printer, pod_workers: RemoteWorkers | None
 ) -> Iterator[Session]:
     """Create the run directory and start the services. Leaving the context stops every process of the run."""
     plan, launch = resolved.plan, resolved.launch

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 from swarmproof.core.details import wants_details
 from swarmproof.faults.scheduling.schedule import ScheduledFault
@@ -36,6 +36,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
 from swarmproof.running.launcher.locust_process import LocustFleet
+from swarmproof.running.launcher.remote_workers import RemoteJob
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load import describe_load
@@ -52,9 +53,6 @@ from swarmproof.running.watch.traffic_watch import watch_if_needed
 from swarmproof.targets.disks import lost_disks
 from swarmproof.targets.runtime.ending import Interrupted
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
-
-if TYPE_CHECKING:
-    from swarmproof.running.launcher.pods.job import WorkerJob
 
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
@@ -75,7 +73,7 @@ class Session:
         scenario: Path,
         printer: Printer,
         *,
-        pods: "WorkerJob | None" = None,
+        pods: RemoteJob | None = None,
     ) -> None:
         self._pods = pods
         self._request = request
@@ -187,7 +185,7 @@ class Session:
         run = self._run
         if not run.file(RECORDS_JSON).exists():
             self.note(RunInfo(interrupted=True, ending=Ending(cause=TERMINATED)).to_json())
-            remote = len(self._pods.sessions) if self._pods else self._request.launch.expect_workers
+            remote = self._pods.size if self._pods else self._request.launch.expect_workers
             if remote and (ReadStatus.read(run) or ReadStatus()).stage == LOADING:
                 # Their last writes are missing, though other workers may have recorded reads of them.
                 names = [f"remote worker {number + 1}" for number in range(remote)]

@@ -14,7 +14,7 @@ import gevent
 import gevent.socket
 from gevent.queue import Empty, SimpleQueue
 
-from swarmproof.load.fleet.distributed.cluster_access import is_in_cluster
+from swarmproof.load.fleet.startup.host_table import is_placeholder
 
 # How long an address is tried before the next one is, too (RFC 8305, section 5).
 NEXT_ADDRESS_AFTER_S: Final = 0.25
@@ -27,7 +27,7 @@ def connect_to(family: int, address: Any) -> socket.socket:
     """A connected cooperative socket. Raises OSError."""
     sock = gevent.socket.socket(family, socket.SOCK_STREAM)
     try:
-        problem = (sock if is_in_cluster(address[0]) else sock._sock).connect_ex(address)
+        problem = (sock if is_placeholder(address[0]) else sock._sock).connect_ex(address)
         if problem in (errno.EINPROGRESS, errno.EWOULDBLOCK):
             gevent.socket.wait_write(sock.fileno())
             problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)

@@ -84,9 +84,9 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
     """Make the plan take precedence over Locust's settings and the locustfile's hosts."""
     _import_with_extension()
     if gateway := os.environ.pop(GATEWAY_VARIABLE, None):
-        from swarmproof.load.fleet.distributed.cluster_access import reach_through
+        from swarmproof.core.features import FEATURES
 
-        reach_through(*json.loads(gateway))
+        FEATURES["pod-gateway"](*json.loads(gateway))
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
     install(settings, writes_files=report is not None)

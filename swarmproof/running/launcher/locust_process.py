@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.core.redaction import environment_for_children
@@ -21,7 +21,6 @@ from swarmproof.core.redaction.shared_logins import LOGINS_VARIABLE, collect_log
 from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.jobs import (
-    GATEWAY_VARIABLE,
     LOCUST_PROGRAM,
     Job,
     LoadJob,
@@ -38,6 +37,7 @@ from swarmproof.load.own_options import PREFIX
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 from swarmproof.running.launcher.last_words import last_words, why_not_loaded
+from swarmproof.running.launcher.remote_workers import RemoteJob, RemoteWorker
 from swarmproof.running.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
 from swarmproof.running.launcher.spare import SpareFirst, discard_spare
 from swarmproof.targets.base import LOOPBACK
@@ -47,10 +47,6 @@ from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.process import ChildProcess
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE, without_password
-
-if TYPE_CHECKING:  # other runs need not import them
-    from swarmproof.running.launcher.pods.job import WorkerJob
-    from swarmproof.running.launcher.pods.worker import PodWorker
 
 __all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
 
@@ -92,7 +88,7 @@ class Load:
     launch: Launch = field(default_factory=Launch)
     files: Sequence[Path] = ()  # all locustfiles, if `scenario` is one of several
     env: Mapping[str, str] = field(default_factory=dict)
-    pods: "WorkerJob | None" = None  # a started Job, whose pods run the workers
+    pods: RemoteJob | None = None  # a started Job, whose pods run the workers
     is_host_fixed: bool = False
     warm_up_s: float = 0.0
     has_faults: bool = False
@@ -145,7 +141,7 @@ class LocustFleet:
         if source != USER_SCRIPT:  # numpy's BLAS threads spin when they start, and only a user's script might need them
             self._environment["OPENBLAS_NUM_THREADS"] = "1"
         if load.pods:
-            self._environment[GATEWAY_VARIABLE] = json.dumps([load.pods.gateway.url, load.pods.loaded_names])
+            self._environment |= load.pods.master_environment
         self._hosts = {name: self._without_password(address) for name, address in load.hosts.items()}
         targets = [self._without_password(address) for address in load.targets]
         self._source = source
@@ -160,7 +156,7 @@ class LocustFleet:
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
         self.workers: list[ChildProcess] = []
-        self._pod_workers: list[PodWorker] = []
+        self._pod_workers: Sequence[RemoteWorker] = []
         if load.workers or launch.expect_workers:
             host = launch.master_bind_host
             port = launch.master_port if launch.expect_workers or launch.master_bind_port else free_ports(1)[0]
@@ -196,22 +192,15 @@ class LocustFleet:
         guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
         return ChildProcess(**spec._asdict(), guard=guard)
 
-    def _in_pods(self, pods: "WorkerJob", names: Sequence[str], job: LoadJob, port: int) -> "list[PodWorker]":
-        from swarmproof.running.launcher.pods.worker import PodWorker
-
+    def _in_pods(self, pods: RemoteJob, names: Sequence[str], job: LoadJob, port: int) -> Sequence[RemoteWorker]:
         env = {name: os.environ[name] for name in pods.table.variables} | self._environment | job_environment(job)
         # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
-        for name in ("PYTHONPATH", GATEWAY_VARIABLE, LOGINS_VARIABLE, *environment_for_children()):
+        for name in ("PYTHONPATH", *pods.master_environment, LOGINS_VARIABLE, *environment_for_children()):
             env.pop(name, None)
         if table := self._guard.environment.get(host_table.VARIABLE):
             env[host_table.VARIABLE] = table
         env |= environment_for_children(within="\n".join(env.values()))
-        return [
-            PodWorker(
-                name, self._run.nodes_dir / name, pods, session, env=env, master_port=port, on_end=self._on_pod_end
-            )
-            for name, session in zip(names, pods.sessions, strict=True)
-        ]
+        return pods.workers([self._run.nodes_dir / name for name in names], env, port, self._on_pod_end)
 
     def _without_password(self, address: str) -> str:
         """Return the address without its password, which Locust would show. The password goes into the environment."""
@@ -226,7 +215,7 @@ class LocustFleet:
         return [self.commander, *self.workers]
 
     @property
-    def _all_workers(self) -> "Sequence[ChildProcess | PodWorker]":
+    def _all_workers(self) -> Sequence[ChildProcess | RemoteWorker]:
         return [*self.workers, *self._pod_workers]
 
     def start(self) -> None:
@@ -381,7 +370,7 @@ class LocustFleet:
             self.lost_workers.append(child.name)
             self._say(sentence)
 
-    def _on_pod_end(self, worker: "PodWorker") -> None:
+    def _on_pod_end(self, worker: RemoteWorker) -> None:
         if self._stopping or self._load.pods is None:
             return
         if not (self._run.file(PROGRESS_JSONL).exists() or self.finished.is_set()):

@@ -19,6 +19,8 @@ from urllib.parse import urlsplit
 import gevent
 import gevent.socket
 
+from swarmproof.load.fleet.startup.host_table import REMOTE_NAMES
+
 #: Reserved, so no server has one of them. They stand for names between the lookup and the connection.
 _PLACEHOLDERS: Final = ipaddress.ip_network("240.0.0.0/16")
 _CLUSTER_NAME: Final = re.compile(r".*\.(svc|cluster\.local)\.?")
@@ -26,13 +28,6 @@ _CLUSTER_SUFFIXES: Final = (".svc", ".cluster.local")
 #: The gateway answers sooner, if only with an error.
 _ANSWER_WITHIN_S: Final = 30.0
 _MAX_REPLY_BYTES: Final = 100
-#: The name for which each placeholder stands.
-_names: dict[str, str] = {}
-
-
-def is_in_cluster(address: str) -> bool:
-    """Whether a looked-up address is a placeholder, to which only gevent's own `connect` methods can connect."""
-    return address.removeprefix("::ffff:") in _names
 
 
 def reach_through(gateway_url: str, hosts: Sequence[str]) -> None:
@@ -83,8 +78,8 @@ class _Access:
                 if not name or error.errno not in (socket.EAI_NONAME, socket.EAI_AGAIN):
                     raise
         if name not in self._placeholders:
-            self._placeholders[name] = str(_PLACEHOLDERS[len(_names) + 1])
-            _names[self._placeholders[name]] = name
+            self._placeholders[name] = str(_PLACEHOLDERS[len(REMOTE_NAMES) + 1])
+            REMOTE_NAMES[self._placeholders[name]] = name
         return original(_for_family(self._placeholders[name], family), port, family, *rest, **named)
 
     def destination(self, sock: socket.socket, address: Any) -> tuple[str, int] | None:
@@ -92,7 +87,7 @@ class _Access:
         if sock.family not in (socket.AF_INET, socket.AF_INET6) or sock.type != socket.SOCK_STREAM:
             return None
         host = socket.getaddrinfo(address[0] or None, None, sock.family, socket.SOCK_STREAM)[0][4][0]
-        name = _names.get(str(host).removeprefix("::ffff:"))
+        name = REMOTE_NAMES.get(str(host).removeprefix("::ffff:"))
         return (name, address[1]) if name else None
 
     def connect(self, sock: socket.socket, original: Callable[..., None], host: str, port: int) -> None:

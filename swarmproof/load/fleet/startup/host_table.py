@@ -1,4 +1,4 @@
-"""Host names that the supervisor has decided for the load, as /etc/hosts would: those of a Kubernetes Ingress."""
+"""Host names that the supervisor has decided for the load, as /etc/hosts would, such as those of an Ingress."""
 
 import json
 import os
@@ -6,6 +6,13 @@ from typing import Any, Final
 
 #: A JSON object that maps a name to its address, or to "" if the load must not reach it.
 VARIABLE: Final = "SWARMPROOF_HOST_TABLE"
+#: The names that this process reaches through its workers, by the placeholder address to which each resolves.
+REMOTE_NAMES: Final[dict[str, str]] = {}
+
+
+def is_placeholder(address: str) -> bool:
+    """Whether a looked-up address is a placeholder, to which only gevent's own `connect` methods can connect."""
+    return address.removeprefix("::ffff:") in REMOTE_NAMES
 
 
 def install() -> None:

@@ -1,12 +1,15 @@
 """The life of the workers' Job: the preflight, the start of its pods, and its removal."""
 
+import json
 import secrets
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Final, NoReturn
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.startup.jobs import GATEWAY_VARIABLE
 from swarmproof.running.launcher.last_words import last_words
 from swarmproof.running.launcher.pods import status
 from swarmproof.running.launcher.pods.agent import installation
@@ -14,6 +17,8 @@ from swarmproof.running.launcher.pods.files import Bundle
 from swarmproof.running.launcher.pods.gateway import Gateway
 from swarmproof.running.launcher.pods.manifest import CONTAINER, PERMISSIONS, job_manifest
 from swarmproof.running.launcher.pods.session import Session, agent_command
+from swarmproof.running.launcher.pods.worker import PodWorker
+from swarmproof.running.launcher.remote_workers import RemoteWorker
 from swarmproof.running.plan.load_tables import KubernetesTable
 from swarmproof.targets.kubernetes_api import ApiError, Namespace, Object, labels, registration
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
@@ -57,11 +62,11 @@ class WorkerJob:
         pull_secrets: Sequence[Object] = (),
     ) -> None:
         self.table, self.bundle, self._pull_secrets = table, bundle, pull_secrets
-        #: The host names that the users load, which must mean the same to the master as to the pods.
-        self.loaded_names = loaded_names
         self.sessions: list[Session] = []
         self.gateway = Gateway(self.sessions)
-        self._namespace, self._workers, self._say = namespace, workers, say
+        # The host names that the users load must mean the same to the master as to the pods.
+        self.master_environment: Mapping[str, str] = {GATEWAY_VARIABLE: json.dumps([self.gateway.url, loaded_names])}
+        self._namespace, self.size, self._say = namespace, workers, say
         self._run = secrets.token_hex(4)
         self.name = f"swarmproof-workers-{self._run}"
         self._selector = f"{labels.RUN}={self._run},{labels.ROLE}=worker"
@@ -74,7 +79,7 @@ class WorkerJob:
         table, namespace = self.table, self._namespace
         self._say(
             f"creating the Job {self.name} in the namespace {namespace.name} of the context {namespace.context}: "
-            f"{self._workers} × {table.image}, each with {table.cpu} CPU and {table.memory} of memory"
+            f"{self.size} × {table.image}, each with {table.cpu} CPU and {table.memory} of memory"
         )
         deadline = time.monotonic() + table.start_within
         lifetime_s = table.start_within + (ENDLESS_S if run_time_s is None else run_time_s + OVERTIME_S)
@@ -82,7 +87,7 @@ class WorkerJob:
             self._registration = registration.Registration(namespace, self._run)
         except ApiError as error:
             raise TargetNotStarted(f"cannot use the namespace {namespace.name}: {error.detail}") from error
-        job = job_manifest(self.name, self._run, table, self._workers, lifetime_s, pull_secrets=self._pull_secrets)
+        job = job_manifest(self.name, self._run, table, self.size, lifetime_s, pull_secrets=self._pull_secrets)
         self._may_exist = True
         try:
             namespace.create("jobs", job)
@@ -101,6 +106,20 @@ class WorkerJob:
         finally:
             pool.shutdown(wait=False, cancel_futures=True)
         self.sessions.sort(key=lambda session: int(session.pod.split("-")[-2]))
+
+    def workers(
+        self,
+        directories: Sequence[Path],
+        env: Mapping[str, str],
+        master_port: int,
+        on_end: Callable[[RemoteWorker], None],
+    ) -> Sequence[RemoteWorker]:
+        return [
+            PodWorker(
+                directory, self.bundle, session, self.why_stopped, env=env, master_port=master_port, on_end=on_end
+            )
+            for directory, session in zip(directories, self.sessions, strict=True)
+        ]
 
     def why_ended(self, pod: str, *, within_s: float = REPORTED_WITHIN_S) -> str:
         """Wait until Kubernetes says why a pod has ended, and return that as a predicate; "" if it does not."""
@@ -137,7 +156,7 @@ class WorkerJob:
         """Yield the name of each pod when it runs. Errors: TargetError."""
         running: set[str] = set()
         events_due, refused_at = time.monotonic() + _EVENTS_EVERY_S, None
-        while len(running) < self._workers:
+        while len(running) < self.size:
             pods, now = watch.pods(), time.monotonic()
             for name, pod in pods.items():
                 if reason := status.why_hopeless(pod):
@@ -145,14 +164,14 @@ class WorkerJob:
                 if name not in running and status.is_running(pod):
                     running.add(name)
                     yield name
-            if len(pods) < self._workers and now > events_due:
+            if len(pods) < self.size and now > events_due:
                 events_due = now + _EVENTS_EVERY_S
                 if status.warnings_about(self._namespace, self.name):
                     refused_at = refused_at or now
                     if now - refused_at > REFUSED_FOR_S:
-                        self._fail(f"Kubernetes created only {len(pods)} of {self._workers} worker pods", self.name)
-            if now > deadline and len(running) < self._workers:
-                late = f"{len(running)} of {self._workers} worker pods started within {self.table.start_within:g} s"
+                        self._fail(f"Kubernetes created only {len(pods)} of {self.size} worker pods", self.name)
+            if now > deadline and len(running) < self.size:
+                late = f"{len(running)} of {self.size} worker pods started within {self.table.start_within:g} s"
                 if waiting := sorted(pods.keys() - running):
                     self._fail(f"{late}: {waiting[0]} {status.why_waiting(pods[waiting[0]])}", waiting[0])
                 self._fail(f"{late}: {watch.error or 'the others were not created'}", self.name)

@@ -10,7 +10,7 @@ from typing import Final
 from swarmproof.core.redaction.logs import read_tail
 from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM, POD_VARIABLE
 from swarmproof.running.launcher.pods.agent import FILES
-from swarmproof.running.launcher.pods.job import WorkerJob
+from swarmproof.running.launcher.pods.files import Bundle
 from swarmproof.running.launcher.pods.session import Session
 from swarmproof.targets.runtime.process import LOG_NAME, TAIL_BYTES
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
@@ -24,25 +24,26 @@ class PodWorker:
 
     def __init__(
         self,
-        name: str,
         directory: Path,
-        job: WorkerJob,
+        bundle: Bundle,
         session: Session,
+        why_stopped: Callable[[str], str],
         *,
         env: Mapping[str, str],
         master_port: int,
         on_end: Callable[["PodWorker"], None],
     ) -> None:
-        self.name, self.pod, self.log_path = name, session.pod, directory / LOG_NAME
+        self.name, self.pod, self.log_path = directory.name, session.pod, directory / LOG_NAME
         #: None while it runs, and if the connection to its pod ended first.
         self.exit_code: int | None = None
-        self._job, self._session, self._env, self._master_port, self._on_end = job, session, env, master_port, on_end
+        self._bundle, self._session, self._why_stopped = bundle, session, why_stopped
+        self._env, self._master_port, self._on_end = env, master_port, on_end
         self._pod_reason = ""
         self._is_started = self._is_stopping = False
         self._has_exited = threading.Event()
 
     def start(self) -> None:
-        bundle = self._job.bundle
+        bundle = self._bundle
         self.log_path.parent.mkdir(parents=True, exist_ok=True)
         self.log_path.touch()
         start = {
@@ -92,7 +93,7 @@ class PodWorker:
         if code in (None, -signal.SIGKILL) and not self._is_stopping:
             self._session.close()  # Kubernetes reports an OOM kill only when the container has ended
             # A container that has merely ended did so because of the lost connection or worker.
-            self._pod_reason = self._job.why_stopped(self.pod)
+            self._pod_reason = self._why_stopped(self.pod)
         try:
             self._on_end(self)
         finally:
