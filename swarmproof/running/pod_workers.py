@@ -77,7 +77,7 @@ class PodWorkers:
         referring = {name: text for name, text in plan.load.env.items() if "{" in text}
         addresses += [value for name, value in environment_for(referring, targets).items() if value != referring[name]]
         for address in addresses:
-            if any(map(_is_this_machine, _names_in(address))):
+            if any(map(is_this_machine, _names_in(address))):
                 raise TargetError(
                     f"workers in pods cannot reach {redact(address)}, which is on this machine; load an address that "
                     "the cluster can reach, such as http://SERVICE.NAMESPACE.svc"
@@ -88,7 +88,7 @@ class PodWorkers:
     def job(self, targets: Sequence[Target]) -> WorkerJob:
         """The Job for these started targets, not created yet."""
         addresses = (*choose_hosts(self._resolved, targets).values(), *self._defines.hosts)
-        names = sorted({name for address in addresses for name in _names_in(address) if not _is_this_machine(name)})
+        names = sorted({name for address in addresses for name in _names_in(address) if not is_this_machine(name)})
         workers = self._resolved.plan.load.workers
         stacks = (one for one in targets if isinstance(one, _InCluster) and one.namespace.name == self._namespace.name)
         logins = [secret for stack in stacks for secret in stack.pull_secrets]
@@ -153,7 +153,7 @@ def _names_in(address: str) -> list[str]:
     return [node.name.strip("[]").lower() for node in form.nodes] if form else []
 
 
-def _is_this_machine(name: str) -> bool:
+def is_this_machine(name: str) -> bool:
     with suppress(ValueError):
         address = ipaddress.ip_address(name)
         return address.is_loopback or address.is_unspecified

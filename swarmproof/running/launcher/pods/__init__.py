@@ -2,7 +2,7 @@
 
     supervisor (`job`, `worker`) == one `exec` for each pod, through the API server == `agent` -> Locust worker
 
-The master stays on loopback. Files, variables, Locust's messages and logs all travel in that connection (`tunnel`), so
+The master stays on loopback. Files, variables, Locust's messages and logs all travel in that connection (a tunnel), so
 the cluster stores none of them and no pod needs a route to this machine.
 
 Locust's channel has no authentication, so it is not exposed. A master in the cluster would be far from the faults and

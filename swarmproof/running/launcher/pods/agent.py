@@ -3,7 +3,7 @@
 Its standard input and output are the tunnel. When it exits, the container ends, and the worker with it.
 
 The supervisor sends this module to the pod, so that it can describe an image with any version of swarmproof, or none.
-It may import only the standard library and `tunnel`.
+It may import only the standard library and, with `from`, names of the modules that are sent with it.
 """
 
 import errno
@@ -12,6 +12,7 @@ import importlib.util
 import itertools
 import json
 import os
+import queue
 import select
 import socket
 import subprocess
@@ -19,14 +20,29 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 import zipfile
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from importlib import metadata
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from swarmproof.running.launcher.pods.tunnel import HEARTBEAT_S, PIECE_BYTES, SILENCE_S, Connection, Kind, Tunnel
+from swarmproof.targets.kubernetes_api.multiplexer import (
+    ARCHIVE,
+    EXIT,
+    HEARTBEAT,
+    HELLO,
+    LOG,
+    OPEN,
+    OPENED,
+    PIECE_BYTES,
+    SIGNAL,
+    SILENCE_S,
+    START,
+)
+from swarmproof.targets.kubernetes_api.tunnel_loop import TunnelLoop
 
 #: The pod's writable volume, and the folder in it that gets the files.
 SCRATCH: Final = "/tmp"
@@ -35,6 +51,9 @@ FILES: Final = f"{SCRATCH}/files"
 BUILT_IN: Final = "built-in:"
 #: The abstract socket on which the container's main process waits for the agent, and then for its end.
 MAIN_SOCKET: Final = "\0swarmproof-worker"
+HEARTBEAT_S: Final = 1.0
+#: For the records of a worker. At a round trip of 100 ms, this allows 20 MB/s.
+WINDOW_BYTES: Final = 2 << 20
 CONNECT_WITHIN_S: Final = 10.0
 #: The limit for passing on a worker's last output and reports after its exit.
 _DRAIN_WITHIN_S: Final = 30.0
@@ -68,17 +87,19 @@ def _in_thread(function: Callable[..., object], *arguments: object) -> threading
 
 
 def _write_output(data: bytes) -> None:
-    while data:
-        data = data[os.write(1, data) :]
+    with suppress(OSError):  # the input then ends too, or is silent
+        while data:
+            data = data[os.write(1, data) :]
 
 
 class _Agent:
     def __init__(self) -> None:
-        self._tunnel = Tunnel(_write_output)
+        self._loop = TunnelLoop(_write_output, self._handle, HEARTBEAT_S, WINDOW_BYTES)
         self._main = socket.socket(socket.AF_UNIX)
         self._archive = tempfile.TemporaryFile(dir=SCRATCH)  # noqa: SIM115  closed when it is unpacked
         self._worker: subprocess.Popen[bytes] | None = None
-        self._to_master: Connection | None = None
+        #: The number of the worker's latest connection to the master.
+        self._to_master = 0
         self._exit_code: int | None = None
 
     def run(self) -> NoReturn:
@@ -87,58 +108,72 @@ class _Agent:
             if time.monotonic() > deadline:
                 sys.exit("the container's main process does not wait for a worker")
             time.sleep(_RETRY_S)
-        try:
-            _in_thread(lambda: self._tunnel.send(Kind.HELLO, json.dumps(installation()).encode()))
-            _in_thread(self._send_heartbeats)
+        self._loop.send(HEARTBEAT)  # HELLO may take long, and the supervisor sends nothing before a first frame
+        _in_thread(self._serve)
+        _in_thread(lambda: self._loop.send(HELLO, payload=json.dumps(installation()).encode()))
+        with suppress(OSError):
             while select.select([0], [], [], SILENCE_S)[0] and (data := os.read(0, PIECE_BYTES)):
-                for kind, number, payload in self._tunnel.receive(data):
-                    self._handle(kind, number, payload)
+                self._loop.receive(data)
+        self._end_container()
+
+    def _serve(self) -> None:
+        try:
+            self._loop.run()
+        except Exception:
+            traceback.print_exc()
         finally:
+            self._end_container()
+
+    def _end_container(self) -> NoReturn:
+        with suppress(OSError):
             if self._worker is not None:
                 self._worker.kill()
-        self._main.sendall(bytes([self._exit_code != 0]))
+            self._main.sendall(bytes([self._exit_code != 0]))
         os._exit(0)  # other threads may be blocked in a write that nobody reads
 
-    def _send_heartbeats(self) -> None:
-        while True:
-            self._tunnel.send(Kind.HEARTBEAT)
-            time.sleep(HEARTBEAT_S)
-
-    def _handle(self, kind: Kind, number: int, payload: bytes) -> None:
-        if kind is Kind.ARCHIVE:
+    def _handle(self, kind: int, number: int, payload: bytes) -> None:
+        if kind == ARCHIVE:
             self._archive.write(payload)
-        elif kind is Kind.START:
+        elif kind == START:
             _in_thread(self._run_worker, json.loads(payload))
-        elif kind is Kind.SIGNAL and self._worker is not None:
-            self._worker.send_signal(int(payload))
-        elif kind is Kind.OPEN:
-            _in_thread(self._connect, self._tunnel.add(number), number, tuple(json.loads(payload)))
+        elif kind == SIGNAL and self._worker is not None:
+            self._worker.send_signal(number)
+        elif kind == OPEN:
+            _in_thread(self._connect, number, tuple(json.loads(payload)))
 
-    def _connect(self, connection: Connection, number: int, address: tuple[str, int]) -> None:
-        """Open a connection for the master."""
+    def _connect(self, number: int, address: tuple[str, int]) -> None:
+        """Open a connection for the master. It needs a thread, because the lookup of a name blocks."""
         try:
             local = socket.create_connection(address, CONNECT_WITHIN_S)
         except (OSError, UnicodeError) as error:
             code = errno.ETIMEDOUT if isinstance(error, TimeoutError) else getattr(error, "errno", None)
-            self._tunnel.send(Kind.OPENED, errno.errorcode.get(code or 0, "EAI_NONAME").encode(), number)
-            self._tunnel.remove(number)
+            self._loop.send(OPENED, number, errno.errorcode.get(code or 0, "EAI_NONAME").encode())
         else:
-            self._tunnel.send(Kind.OPENED, number=number)
-            connection.carry(local)
+            self._loop.call(partial(self._carry, OPENED, number, local))
+
+    def _carry(self, announcement: int, number: int, local: socket.socket) -> None:
+        self._loop.multiplexer.send(announcement, number)
+        self._loop.multiplexer.add(number, local)
 
     def _run_worker(self, start: dict[str, Any]) -> None:
         try:
             self._worker = self._start_worker(start)
         except OSError as error:
-            self._tunnel.send(Kind.LOG, f"cannot start the worker: {error}\n".encode())
-            self._tunnel.send(Kind.EXIT, b"126")
+            self._loop.send(LOG, payload=f"cannot start the worker: {error}\n".encode())
+            self._loop.send(EXIT, payload=b"126")
             return
         logging = _in_thread(self._send_log, self._worker)
         self._exit_code = self._worker.wait()
-        if self._to_master is not None:
-            self._to_master.sent_all.wait(_DRAIN_WITHIN_S)
+        deadline = time.monotonic() + _DRAIN_WITHIN_S
+        while self._has_unsent_reports() and time.monotonic() < deadline:
+            time.sleep(_RETRY_S)
         logging.join(1.0)  # a child of the worker may keep the pipe open
-        self._tunnel.send(Kind.EXIT, str(self._exit_code).encode())
+        self._loop.send(EXIT, payload=str(self._exit_code).encode())
+
+    def _has_unsent_reports(self) -> bool:
+        answer: queue.SimpleQueue[bool] = queue.SimpleQueue()
+        self._loop.call(lambda: answer.put(self._loop.multiplexer.is_reading(self._to_master)))
+        return answer.get()
 
     def _start_worker(self, start: dict[str, Any]) -> "subprocess.Popen[bytes]":
         with self._archive, zipfile.ZipFile(self._archive) as archive:
@@ -164,14 +199,13 @@ class _Agent:
         """Carry the worker's connections to the master. They have odd numbers, and the supervisor's even ones."""
         for number in itertools.count(1, 2):
             local, _ = listener.accept()
-            self._to_master = self._tunnel.add(number)
-            self._tunnel.send(Kind.OPEN, number=number)
-            _in_thread(self._to_master.carry, local)
+            self._loop.call(partial(self._carry, OPEN, number, local))
+            self._to_master = number
 
     def _send_log(self, worker: "subprocess.Popen[bytes]") -> None:
         assert worker.stdout is not None
         while data := os.read(worker.stdout.fileno(), PIECE_BYTES):
-            self._tunnel.send(Kind.LOG, data)
+            self._loop.send(LOG, payload=data)
 
 
 def main() -> NoReturn:

@@ -52,13 +52,10 @@ class Gateway:
                 client.sendall(b"HTTP/1.1 403 EACCES\r\n\r\n")
                 return
             session = next((one for one in self._sessions if not one.has_ended.is_set()), None)
-            connection = session.connect(request[1].decode(), int(request[2])) if session else "ENETUNREACH"
-            if isinstance(connection, str):
-                client.sendall(f"HTTP/1.1 502 {connection}\r\n\r\n".encode())
-                return
-            with suppress(OSError):  # `carry` then ends the other side
-                client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
-            connection.carry(client)
+            host, port = request[1].decode(), int(request[2])
+            error = session.connect(client, host, port, b"HTTP/1.1 200 OK\r\n\r\n") if session else "ENETUNREACH"
+            if error:
+                client.sendall(f"HTTP/1.1 502 {error}\r\n\r\n".encode())
 
 
 def _read_head(client: socket.socket) -> bytes:

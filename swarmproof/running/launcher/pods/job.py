@@ -16,7 +16,7 @@ from swarmproof.running.launcher.pods.agent import installation
 from swarmproof.running.launcher.pods.files import Bundle
 from swarmproof.running.launcher.pods.gateway import Gateway
 from swarmproof.running.launcher.pods.manifest import CONTAINER, PERMISSIONS, job_manifest
-from swarmproof.running.launcher.pods.session import Session, agent_command
+from swarmproof.running.launcher.pods.session import COMMAND, Session
 from swarmproof.running.launcher.pods.worker import PodWorker
 from swarmproof.running.launcher.remote_workers import RemoteWorker
 from swarmproof.running.plan.load_tables import KubernetesTable
@@ -184,7 +184,7 @@ class WorkerJob:
         raise TargetNotStarted("; ".join(filter(None, (message, status.remedy_for(message)))))
 
     def _connect(self, pod: str) -> Session:
-        session = Session(pod, self._namespace.execute(pod, CONTAINER, agent_command()))
+        session = Session(pod, self._namespace.execute(pod, CONTAINER, [*COMMAND]))
         self.sessions.append(session)
         if not self._may_exist:  # `close` has been called meanwhile
             session.close()

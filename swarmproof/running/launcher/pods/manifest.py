@@ -28,7 +28,7 @@ _NEVER_READY: Final = {"conditionType": "swarmproof/never-ready"}
 
 # The container's main process. It ends when no agent arrives in time, when the agent ends, or on SIGTERM, which process
 # 1 would otherwise ignore. A worker must not stop in order then, or its absence would go unnoticed.
-_MAIN: Final = f"""\
+MAIN: Final = f"""\
 import os, signal, socket, sys
 signal.signal(signal.SIGTERM, lambda *_: os._exit(143))
 listener = socket.socket(socket.AF_UNIX)
@@ -52,7 +52,7 @@ def job_manifest(
     container = {
         "name": CONTAINER,
         "image": table.image,
-        "command": ["python3", "-c", _MAIN, str(math.ceil(table.start_within))],
+        "command": ["python3", "-c", MAIN, str(math.ceil(table.start_within))],
         "env": [{"name": "HOME", "value": SCRATCH}, {"name": "PYTHONUNBUFFERED", "value": "1"}],
         "resources": {
             "requests": {"cpu": table.cpu, "memory": table.memory},

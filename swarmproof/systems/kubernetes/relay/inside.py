@@ -7,7 +7,7 @@ import socket
 import sys
 import time
 
-from swarmproof.systems.kubernetes.relay.multiplexer import (
+from swarmproof.targets.kubernetes_api.multiplexer import (
     HEARTBEAT,
     HELLO,
     OPEN,

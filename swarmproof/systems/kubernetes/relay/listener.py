@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Final
 
 from swarmproof.systems.kubernetes.relay.health import Health
-from swarmproof.systems.kubernetes.relay.multiplexer import MAX_CONNECTIONS, allow_connections, reset_on_close
+from swarmproof.targets.kubernetes_api.multiplexer import MAX_CONNECTIONS, allow_connections, reset_on_close
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
 _AGAIN_S: Final = 0.1

@@ -1,7 +1,7 @@
-"""Many TCP connections in one byte stream. Both ends of the relay run it, so it needs only Python 3.9's library.
+"""Many TCP connections in one byte stream. It is also sent to pods, so it needs only Python 3.9's library.
 
-Unlike the workers' tunnel, it carries the load itself. So one thread serves all sockets, and sends their frames
-together: each message costs time in the API server, the kubelet and the container runtime.
+In the relay, it carries the load itself. So one thread serves all sockets, and sends their frames together: each
+message costs time in the API server, the kubelet and the container runtime.
 
 A socket's peer sees an orderly end only if the other side has sent one. Otherwise it gets a reset, even if this process
 is killed, because a response that ends with its connection would look complete.
@@ -18,15 +18,20 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-# OPEN has the JSON [host, port], and OPENED the name of an error or nothing. A HEARTBEAT is sent back.
+# OPEN has the JSON [host, port], and OPENED the name of an error or nothing. The relay sends a HEARTBEAT back.
 DATA, ACKNOWLEDGE, END, RESET, OPEN, OPENED, HEARTBEAT, HELLO = range(8)
-#: Either end gives up after this long without a sign of the other.
+# Only for workers. ARCHIVE and LOG have a piece of the files or the output, and RECEIVED its size as the number.
+# START has the worker's settings as JSON, SIGNAL a signal as the number, and EXIT the exit code as text.
+RECEIVED, ARCHIVE, START, SIGNAL, LOG, EXIT = range(8, 14)
+#: A pod gives up after this long without a sign of the supervisor.
 SILENCE_S = 10
 PIECE_BYTES = 64 * 1024
 #: macOS grants about 10,000 descriptors.
 MAX_CONNECTIONS, _MAX_DESCRIPTORS = 8000, 10_000
 #: What a connection may send before it is delivered. At a round trip of 100 ms, this allows 5 MB/s.
-_WINDOW_BYTES = 512 * 1024
+WINDOW_BYTES = 512 * 1024
+#: START is the largest frame. A longer one means that something else has written into the stream.
+_MAX_FRAME_BYTES = 4 << 20
 #: Long enough for several repeated SYNs, which a server with a full backlog needs.
 _CONNECT_WITHIN_S = 35.0
 #: How long a reset waits for the data before it.
@@ -54,7 +59,9 @@ def reset_on_close(sock: socket.socket, is_on: bool = True) -> None:
 class Multiplexer:
     """One end, for one thread. `write` sends bytes to the other end, and `source` is readable when some have come."""
 
-    def __init__(self, write: Callable[[bytes], object], source: int) -> None:
+    def __init__(self, write: Callable[[bytes], object], source: int, window_bytes: int = WINDOW_BYTES) -> None:
+        """Both ends need the same `window_bytes`."""
+        self._source, self.window_bytes = source, window_bytes
         self._write, self.selector = write, selectors.DefaultSelector()
         self.selector.register(source, selectors.EVENT_READ)
         self.connections: dict[int, _Connection] = {}
@@ -73,7 +80,7 @@ class Multiplexer:
         self._received += data
         while len(self._received) >= _HEAD.size:
             kind, number, size = _HEAD.unpack_from(self._received)
-            if kind > HELLO or size > PIECE_BYTES:
+            if kind > EXIT or size > _MAX_FRAME_BYTES:
                 raise ValueError("something else has written into its tunnel")
             if len(self._received) < _HEAD.size + size:
                 return
@@ -84,13 +91,18 @@ class Multiplexer:
             elif connection := self.connections.get(number):
                 connection.accept(kind, payload)
 
-    def add(self, number: int, connected: socket.socket) -> None:
-        _Connection(self, number, connected).advance()
+    def add(self, number: int, connected: socket.socket, greeting: bytes = b"") -> None:
+        """Take over a socket, whose peer gets `greeting` before the other end's data."""
+        _Connection(self, number, connected).accept(DATA, greeting)
 
     def connect(self, number: int, host: str, port: int) -> None:
         """`host` is numeric. Errors: OSError if there is no socket."""
         sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
         _Connection(self, number, sock).connect(host, port)
+
+    def is_reading(self, number: int) -> bool:
+        """Whether a connection's socket may have more data for the other end."""
+        return number in self.connections and self.connections[number].is_reading
 
     def step(self, timeout_s: float) -> bool:
         """Send the waiting frames, serve the sockets once, and return whether `source` is readable."""
@@ -108,8 +120,13 @@ class Multiplexer:
         return is_readable
 
     def close(self) -> None:
+        """Reset all connections, after the data that has arrived for them, such as a worker's last report."""
+        self._write = lambda data: None
+        self.selector.unregister(self._source)
         for connection in list(self.connections.values()):
-            connection.close()
+            connection.accept(RESET, b"")
+        while self.connections:
+            self.step(_TICK_S)
         self.selector.close()
 
     def _flush(self) -> None:
@@ -125,7 +142,7 @@ class _Connection:
         self._multiplexer, self._number, self._socket = multiplexer, number, sock
         self._undelivered = bytearray()
         self._events = self._unacknowledged_bytes = self._delivered_bytes = 0
-        self._is_reading = self._is_writing = True
+        self.is_reading = self._is_writing = True
         self._is_connecting = self._got_end = self._got_reset = False
         #: The kernel reports a reset only once. If a write gets it, reads see the remaining data and an orderly end.
         self._has_failed = False
@@ -150,7 +167,7 @@ class _Connection:
         elif kind == END:
             self._got_end = True
         elif kind == RESET:
-            self._got_reset, self._is_reading = True, False
+            self._got_reset, self.is_reading = True, False
             self._multiplexer.deadlines[self] = time.monotonic() + _FLUSH_WITHIN_S
         self.advance()
 
@@ -172,14 +189,14 @@ class _Connection:
         """Deliver what the socket takes, and then close it or choose what to wait for."""
         if self._is_writing and not self._is_connecting:
             self._deliver()
-        if not (self._is_reading or self._is_writing) or (self._got_reset and self._is_flushed()):
+        if not (self.is_reading or self._is_writing) or (self._got_reset and self._is_flushed()):
             if self._has_failed:
                 self._multiplexer.send(RESET, self._number)
             self.close()
         elif self._is_connecting:
             self._wait_for(selectors.EVENT_WRITE)
         else:
-            may_read = self._is_reading and self._unacknowledged_bytes < _WINDOW_BYTES
+            may_read = self.is_reading and self._unacknowledged_bytes < self._multiplexer.window_bytes
             self._wait_for(selectors.EVENT_READ * may_read | selectors.EVENT_WRITE * bool(self._undelivered))
 
     def close(self) -> None:
@@ -203,7 +220,7 @@ class _Connection:
         except OSError:
             self._fail()
             return
-        self._is_reading = bool(data)
+        self.is_reading = bool(data)
         self._unacknowledged_bytes += len(data)
         if data or not self._has_failed:
             self._multiplexer.send(DATA if data else END, self._number, data)
@@ -223,12 +240,12 @@ class _Connection:
         except OSError:
             self._has_failed, self._is_writing = True, False
             self._undelivered.clear()
-        if self._delivered_bytes >= _WINDOW_BYTES // 4:
+        if self._delivered_bytes >= self._multiplexer.window_bytes // 4:
             self._multiplexer.send(ACKNOWLEDGE, self._number, b"%d" % self._delivered_bytes)
             self._delivered_bytes = 0
 
     def _fail(self) -> None:
-        self._has_failed, self._is_reading, self._is_writing = True, False, False
+        self._has_failed, self.is_reading, self._is_writing = True, False, False
 
     def _is_flushed(self) -> bool:
         """Whether a reset would discard nothing that the peer should get."""
