@@ -13,32 +13,23 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
-.PHONY: setup demo shop quick test test-further test-extended test-root test-truth release-check zoo lint format soak soak-variants soak-truth soak-judge soak-disk soak-power soak-fleet soak-shop soak-rollout soak-search soak-healthy clean help
+# The long trials of `make soak`. CONTRIBUTING.md describes them.
+TRIALS := raft truth judge disk power fleet shop rollout search healthy
+
+.PHONY: setup demo shop quick test test-landing test-further test-extended test-root test-truth release-check zoo lint format soak clean help
 
 help:
-	@echo "make demo   run the main job: all protocols under load, the Raft leader killed twice, percentiles and a verdict"
-	@echo "make shop   run the example shop with a common setting that fails, then with its fix; PAIR=lost-orders selects the plans"
-	@echo "make quick  run the fast offline tests"
-	@echo "make test   run the main suite in JOBS=3 processes; TESTS=tests/judge selects some"
-	@echo "make test-further   run the tests marked further: more cases of the same features"
-	@echo "make test-extended   run the tests marked extended: long end-to-end variants"
-	@echo "make test-root   as root, run the tests marked root"
-	@echo "make test-truth   run the tests marked truth: verdicts and counts of simulated runs against the simulation's log"
-	@echo "make release-check   as root, run every CI job on HEAD without the exhaustive variants (about two hours; it resumes; ONLY='run soak' selects jobs)"
-	@echo "make zoo    plant every known bug, 20 seeds each with healthy twins, and see whether the judge notices (hours; SEEDS=2 is short)"
-	@echo "make lint   ruff, mypy --strict, import layers, private names"
-	@echo "make soak   play SEEDS=20000 simulated Raft clusters and check every invariant after every step, then run all tests marked soak"
-	@echo "make soak-variants   run the tests marked exhaustive, which the release check leaves to the nightly jobs"
-	@echo "make soak-truth   compare verdicts and counts with the log of a misbehaving server: every case, offline and end to end"
-	@echo "make soak-judge   compare the judge with exhaustive ones on HISTORIES=100000 random histories of each model"
-	@echo "make soak-disk   play EXAMPLES=20000 random examples on disks that lose their power, and compare them with a model"
-	@echo "make soak-power   cut the power of our Raft nodes a hundred times under load: nothing acknowledged may be lost"
-	@echo "make soak-fleet   run master and workers for DURATION=1h and see whether memory, files, threads and greenlets stay flat"
-	@echo "make soak-shop   run each plan of the example shop RUNS=10 times and compare the counts with its tables; PLANS selects some"
-	@echo "make soak-rollout   as root, run the shop's rollout pair RUNS=10 times on a private Kubernetes"
-	@echo "make soak-search   explore must find the known bugs and nothing in healthy clusters, and shrink must shorten them (two hours)"
-	@echo "make soak-healthy   at least 49 of 50 runs of healthy plans must be VALID (half an hour)"
-	@echo "make setup  create .venv from requirements.lock (done by all the others when needed)"
+	@echo "make demo           load all protocols, kill the Raft leader twice, and print a verdict"
+	@echo "make shop           run the example shop with a setting that fails, then with its fix"
+	@echo "make quick          run the fast offline tests"
+	@echo "make test           run the main suite (5 minutes); TESTS=tests/judge selects some"
+	@echo "make lint           check style, types and imports; make format corrects the style"
+	@echo ".ci/run             as root, run what every change must pass"
+	@echo "make release-check  as root, run every test on HEAD (hours; it resumes)"
+	@echo "make soak           run a long trial; TRIAL selects one of:"
+	@echo "                    $(TRIALS)"
+	@echo "make zoo            plant every known bug and see whether it is found (hours)"
+	@echo "make setup          create .venv, as the others do when needed; make clean removes it"
 
 setup: $(STAMP)
 
@@ -76,6 +67,10 @@ quick: setup
 test: setup
 	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) --job main --durations=5)
 
+# One session for both jobs collects the tests and starts the fixtures of each file once.
+test-landing: setup
+	@$(BIN)/python -m pytest -q -n $(JOBS) --job main --job further --durations=20
+
 test-further: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job further --durations=20
 
@@ -90,7 +85,7 @@ test-root: setup
 
 # These only compute, so the cases of one file can be spread over both cores.
 test-truth: setup
-	@$(BIN)/python -m pytest -q -n 2 --dist=worksteal --job truth tests/ground_truth
+	@$(BIN)/python -m pytest -q -n 2 --dist=worksteal --job truth $$(grep -rl --include='test_*.py' 'mark\.truth' tests | sort)
 
 release-check:
 	@$(PYTHON) scripts/release_check.py $(ONLY)
@@ -106,41 +101,26 @@ lint: setup
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
 	@$(BIN)/python -m scripts.privacy
 
-soak: setup
-	@$(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2
-	@$(BIN)/python -m pytest --job soak
+SOAK_raft = $(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2 && \
+	$(BIN)/python -m pytest --job soak
+SOAK_truth = $(BIN)/python -m pytest tests/ground_truth
+SOAK_judge = $(BIN)/python -m tests.judge.agreement --histories $(or $(HISTORIES),100000) && \
+	$(BIN)/python -m tests.judge.transactions.agreement --histories $(or $(HISTORIES),100000) --jobs 2
+SOAK_disk = $(BIN)/python -m tests.targets.fuse.model --examples $(or $(EXAMPLES),20000)
+SOAK_power = $(BIN)/swarmproof run hundred-power-cuts
+SOAK_fleet = $(BIN)/python -m benchmarks.soak_fleet --duration $(or $(DURATION),1h)
+SOAK_shop = set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
+SOAK_rollout = .ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.systems.kubernetes.shop $(or $(RUNS),10)
+SOAK_search = $(BIN)/python -m tests.running.search.soak
+SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy
+# Only for the former target `soak-variants`, whose cases are now in these jobs.
+SOAK_variants = $(BIN)/python -m pytest -q -n $(JOBS) --paced --job extended --job soak
 
-soak-variants: setup
-	@$(BIN)/python -m pytest -q -n $(JOBS) --paced -m exhaustive
-
-soak-truth: setup
-	@$(BIN)/python -m pytest tests/ground_truth
-
-soak-judge: setup
-	@$(BIN)/python -m tests.judge.agreement --histories $(or $(HISTORIES),100000)
-	@$(BIN)/python -m tests.judge.transactions.agreement --histories $(or $(HISTORIES),100000) --jobs 2
-
-soak-disk: setup
-	@$(BIN)/python -m tests.targets.fuse.model --examples $(or $(EXAMPLES),20000)
-
-soak-power: setup
-	@$(BIN)/swarmproof run hundred-power-cuts
-
-soak-fleet: setup
-	@$(BIN)/python -m benchmarks.soak_fleet --duration $(or $(DURATION),1h)
+soak: soak-$(or $(TRIAL),raft)
 
 soak-shop: JOBS = 2
-soak-shop: setup
-	@set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
-
-soak-rollout: setup
-	@.ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.systems.kubernetes.shop $(or $(RUNS),10)
-
-soak-search: setup
-	@$(BIN)/python -m tests.running.search.soak
-
-soak-healthy: setup
-	@$(BIN)/python -m tests.ground_truth.healthy
+soak-%: setup
+	@$(or $(SOAK_$*),$(error there is no trial '$*'; choose from: $(TRIALS)))
 
 format: setup
 	@$(BIN)/ruff check --fix .

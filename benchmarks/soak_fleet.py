@@ -1,7 +1,7 @@
 """Does a fleet stay flat? Memory, file descriptors, threads and greenlets of master and workers, over an hour.
 
-    make soak-fleet                        an hour
-    make soak-fleet DURATION=60s           a minute
+    make soak TRIAL=fleet                        an hour
+    make soak TRIAL=fleet DURATION=60s           a minute
     python -m benchmarks.soak_fleet --duration 10m --workers 2 --users 50 --csv samples.csv
 
 A quantity is flat when the middle of its last third is not above that of its first by more than an allowance; the

@@ -38,8 +38,6 @@ POLL_S: Final = 0.05
 FOLDER: Final = "build/release-check"
 #: The variable that names the file in which a job notes the tests that have passed.
 PASSED_TESTS: Final = "PASSED_TESTS"
-#: The variable that makes a job leave out its exhaustive variants, which run nightly.
-SKIP_EXHAUSTIVE: Final = "SKIP_EXHAUSTIVE"
 
 
 class Attempt(TypedDict):
@@ -94,7 +92,7 @@ class Job:
                 (self._folder / "attempts.new").replace(self._folder / "attempts.json")
 
     def _attempt(self, clone: Path, log: Path, interrupted: threading.Event) -> Attempt | None:
-        env = os.environ | {PASSED_TESTS: str(self._folder.with_name(f"{self.name}.passed")), SKIP_EXHAUSTIVE: "1"}
+        env = os.environ | {PASSED_TESTS: str(self._folder.with_name(f"{self.name}.passed"))}
         began = time.monotonic()
         with log.open("w") as output:
             command = [clone / ".ci" / self.name]

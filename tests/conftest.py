@@ -122,7 +122,7 @@ def pytest_runtest_call() -> None:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--job", choices=jobs.JOBS, help="run only the tests of this CI job")
+    parser.addoption("--job", action="append", choices=jobs.JOBS, help="run only the tests of this job; repeatable")
     parser.addoption("--paced", action="store_true", help="start each test only when a core is free")
     parser.addoption("--variant", help="name a repetition of tests with other versions, so that it can be resumed")
 
@@ -147,6 +147,7 @@ def pytest_pycollect_makeitem() -> Generator[None, Any, Any]:
     cases = yield
     if isinstance(cases, list) and cases:
         jobs.divide_cases(cases)
+        jobs.check_cases(cases)
     return cases
 
 

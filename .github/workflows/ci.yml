@@ -46,7 +46,8 @@ jobs:
         env:
           JOB: ${{ matrix.job }}
 
-  nightly:
+  # The other jobs of `make release-check`.
+  release:
     name: ${{ matrix.job }}
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04

@@ -39,7 +39,6 @@ def test_help_names_every_command() -> None:
     assert len(listed) == len(app.registered_commands) + len(app.registered_groups)
 
 
-@pytest.mark.exhaustive_except("arguments[135]-*", "arguments10-*")
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "sentence"),

@@ -458,7 +458,7 @@ ELSEWHERE = {
     "tests/running/search/test_capacity.py::test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained",
     "swarmproof capacity raft-failover --threshold 'p99 < 200ms' --fault \"kill follower\" --max-rate 500": "minutes; "
     "shorter: tests/running/search/test_capacity.py::test_a_fault_is_active_during_every_step",
-    "swarmproof explore postgres-async --fail-fast": "a minute; `make soak-search` runs it",
+    "swarmproof explore postgres-async --fail-fast": "a minute; `make soak TRIAL=search` runs it",
     "swarmproof shrink runs/latest --write bug.toml": "minutes; on another server: "
     "tests/running/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
     "swarmproof run bug.toml --repeat 20": "minutes; shorter: "

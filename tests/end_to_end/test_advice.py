@@ -205,7 +205,6 @@ def test_advice_that_is_half_followed_is_repeated(kind: str, finding: str, half:
     assert advice_for(kind, finding, Trial(settings=half))
 
 
-@pytest.mark.exhaustive_except("redis-not_synced")
 @pytest.mark.soak
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(("kind", "finding"), TRIALS, ids=lambda name: name.replace(" ", "_"))

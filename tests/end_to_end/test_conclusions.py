@@ -144,19 +144,14 @@ def is_green(junit):
 
 
 def cells():
-    """All 60. The five of `make test` have each way, each kind and each outcome."""
-    for (row, way), (column, kind), (layer, outcome) in itertools.product(*map(enumerate, (WAYS, KINDS, OUTCOMES))):
-        marks = [] if (row % len(KINDS), (row + 1) % len(OUTCOMES)) == (column, layer) else [pytest.mark.extended]
+    """Every pair of way, kind and outcome. The five cases of `make test` have each value."""
+    for (row, way), (column, kind) in itertools.product(enumerate(WAYS), enumerate(KINDS)):
+        offset = column - row % len(KINDS)
+        outcome = OUTCOMES[(row + 1 - offset) % len(OUTCOMES)]
+        marks = [pytest.mark.extended] if offset else []
         yield pytest.param(way, kind, outcome, id=f"{way.__name__}-{kind}-{outcome}", marks=marks)
 
 
-@pytest.mark.exhaustive_except(
-    "under_locust-store-*valid",
-    "with_workers-ledger-valid",
-    "in_web_ui-ledger-invalid",
-    "under_swarmproof_run-protocol-invalid",
-    "through_run_plan-threshold-valid",
-)
 @pytest.mark.parametrize(("way", "kind", "outcome"), list(cells()))
 def test_every_output_shows_what_the_server_did(tmp_path, way, kind, outcome):
     expected = {"valid": 0, "invalid": 4 if kind == "threshold" else 1, "unknown": 2}[outcome]
@@ -183,7 +178,6 @@ def test_a_verdict_needs_no_option(tmp_path, kind):
         assert under_locust(tmp_path, kind, server.url).exit_code == 2
 
 
-@pytest.mark.exhaustive_except("with_workers")
 @pytest.mark.extended
 @pytest.mark.parametrize("way", [under_locust, with_workers], ids=lambda way: way.__name__)
 def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
@@ -208,7 +202,6 @@ def test_a_plain_load_test_keeps_its_options_and_files(tmp_path, way):
     assert json.loads(read(folder / "stats.json"))[0]["num_requests"] > 0
 
 
-@pytest.mark.exhaustive_except("*-options[013]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("kind", "options", "expected"),
@@ -321,7 +314,6 @@ def test_checking_a_run_again_updates_its_reports(tmp_path):
     assert ">THRESHOLD MISSED</h1>" in read(latest / "report.html")
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "expected"), [(LOCUST, 7), ((*SWARMPROOF, "run"), 4)], ids=["locust", "swarmproof"]

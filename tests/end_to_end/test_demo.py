@@ -16,7 +16,6 @@ OPERATIONS = ("envelope echo", "f00d toggle", "kv append", "kv cas", "kv get", "
 OPERATIONS += ("websocket echo binary", "websocket echo text")
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.usefixtures("without_details")
 @pytest.mark.timeout(400)

@@ -26,12 +26,29 @@ target = "leader"
 at = "4s"
 restart_after = "2s"
 """
+WIPED = """
+[[target]]
+kind = "etcd"
+name = "db"
+nodes = 1
+[load]
+locustfile = "raft_kv"
+users = 4
+rate = 60
+[[fault]]
+kind = "command"
+target = "db"
+command = "curl -sf --noproxy '*' -d @all-keys.json http://{db.nodes}/v3/kv/deleterange"
+after_operations = 60
+[evidence]
+recovery_within_s = 2
+"""
 
 
-@pytest.mark.exhaustive_except("20")
-@pytest.mark.extended
+@pytest.mark.further
+@pytest.mark.extended_except("20")
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("stale", [pytest.param(0, marks=pytest.mark.extended), 20])
+@pytest.mark.parametrize("stale", [0, 20])
 def test_a_killed_etcd_leader_costs_time_and_no_write(stale: int, tmp_path: Path) -> None:
     require("etcd")
     (tmp_path / "mine.toml").write_text(PLAN.format(stale=stale))
@@ -57,3 +74,13 @@ def test_without_etcd_a_plan_is_refused_in_one_sentence(tmp_path: Path, monkeypa
     assert done.stderr.startswith(
         "error: cannot start etcd: there is no program 'etcd'; install the package etcd-server"
     )
+
+
+@pytest.mark.further
+def test_keys_that_another_client_deletes_are_lost(tmp_path: Path) -> None:
+    require("etcd")
+    require("curl")
+    (tmp_path / "mine.toml").write_text(WIPED)
+    (tmp_path / "all-keys.json").write_text('{"key": "AA==", "range_end": "AA=="}')
+    assert_exit(swarmproof("run", "mine.toml", directory=tmp_path), tmp_path, 1)
+    assert RunDirectory.open(tmp_path / "runs" / "latest").read_json("verdict.json")["losses"]["lost"] > 0

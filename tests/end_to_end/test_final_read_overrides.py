@@ -59,7 +59,6 @@ def test_an_override_is_called_and_super_reads_everything(workload: str, loses: 
     assert reads["nodes"]["n1"] == reads["keys"] > 0
 
 
-@pytest.mark.exhaustive_except("*-parts[03]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("workload", "parts", "problem"),

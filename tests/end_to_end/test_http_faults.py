@@ -12,7 +12,6 @@ import pytest
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
 
-pytestmark = pytest.mark.extended
 PASSWORD = "s3cret-Key-91"
 LOCUSTFILE = """
 import os
@@ -54,7 +53,8 @@ def charged_twice(service: Sandbox) -> int:
     return sum(count > 1 for count in Counter(service.logged("charged")).values())
 
 
-@pytest.mark.exhaustive_except("replace=503-with*")
+@pytest.mark.further
+@pytest.mark.extended_except("replace=503-with-key-0", "replace=503-without-key-1")
 @pytest.mark.parametrize(
     ("toxic", "key", "code"),
     [
@@ -76,7 +76,6 @@ def test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key(
     assert bool(charged_twice(service)) == (code == EXIT_INVALID)
 
 
-@pytest.mark.exhaustive_except("replace=503-*")
 @pytest.mark.parametrize(
     ("toxic", "options", "code"),
     [
@@ -86,6 +85,7 @@ def test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key(
         ("status=422", "acknowledged=[422]", EXIT_UNKNOWN),
     ],
 )
+@pytest.mark.extended
 def test_a_status_injected_into_the_load_never_accuses_a_correct_service(
     tmp_path: Path, toxic: str, options: str, code: int
 ) -> None:
@@ -126,6 +126,7 @@ class Appender(StoreUser):
     [("(requests.HTTPError,)", 1, EXIT_UNKNOWN), ("()", 1, EXIT_VALID), ("()", 2, EXIT_INVALID)],
     ids=["repeats refusals", "healthy", "appends twice"],
 )
+@pytest.mark.extended
 def test_a_store_is_not_blamed_for_what_its_client_repeats(
     tmp_path: Path, refusals: str, copies: int, code: int
 ) -> None:

@@ -153,7 +153,6 @@ def test_rpc_websockets_is_served_calls_errors_and_notifications(node: str) -> N
     assert answer["many"] == [{"result": number + 1} for number in range(200)]
 
 
-@pytest.mark.exhaustive_except("engine1")
 @pytest.mark.extended
 @pytest.mark.parametrize("engine", [(), pytest.param(("--engine",), marks=pytest.mark.extended)])
 def test_our_echo_users_load_ws(node: str, engine: tuple[str, ...], tmp_path: Path) -> None:
@@ -169,7 +168,6 @@ def test_our_echo_users_load_ws(node: str, engine: tuple[str, ...], tmp_path: Pa
     assert sum(row["num_requests"] for row in result.table) > 100
 
 
-@pytest.mark.exhaustive_except("engine0")
 @pytest.mark.extended
 @pytest.mark.parametrize("engine", [pytest.param((), marks=pytest.mark.extended), ("--engine",)])
 def test_our_rpc_users_load_rpc_websockets(node: str, engine: tuple[str, ...], tmp_path: Path) -> None:

@@ -84,7 +84,7 @@ def test_writes_that_raise_after_they_were_applied_are_unknown(tmp_path: Path) -
     assert outcomes["fail"] == 0
 
 
-@pytest.mark.extended
+@pytest.mark.further
 @pytest.mark.parametrize(("loses", "code"), [(0, 0), (50, 1)])
 def test_a_store_of_transactions_is_judged_by_them(loses: int, code: int, tmp_path: Path) -> None:
     with serving(Node(loses=loses)) as host:

@@ -12,7 +12,7 @@ from tests.end_to_end.shorter import run_shorter
 from tests.support.components import require_postgres
 from tests.support.verdicts import assert_exit
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.further
 
 SHORTER = {
     'run_time = "40s"': 'run_time = "10s"',

@@ -45,7 +45,6 @@ def test_left_in_peace_it_is_valid(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.exhaustive
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_killed_during_its_log_compaction_it_is_convicted_of_a_lost_write(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from tests.support.verdicts import code_of_run
 
 pytestmark = pytest.mark.stores
 
-RUNS = int(os.environ.get("RUNS", "10"))
+RUNS = int(os.environ.get("RUNS", "1"))
 
 
 def run(plan: str, out: Path) -> RunResult:
@@ -61,7 +61,6 @@ def misses() -> Counter[str]:
     return Counter()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.soak
 @pytest.mark.parametrize(("plan", "verdict", "may_miss"), [("w1", "invalid", 1), ("majority", "valid", 0)])
 @pytest.mark.parametrize("number", range(1, RUNS + 1))

@@ -1,4 +1,4 @@
-"""The plans of examples/shop, on the real programs. `make soak-shop` repeats these runs with other seeds."""
+"""The plans of examples/shop, on the real programs. `make soak TRIAL=shop` repeats these runs with other seeds."""
 
 import tomllib
 from pathlib import Path
@@ -38,7 +38,6 @@ def test_a_fix_changes_one_key_of_one_service(pair: str) -> None:
     assert len([key for old, new in targets for key in old | new if old.get(key) != new.get(key)]) == 1
 
 
-@pytest.mark.exhaustive_except("lost-orders*", "missing-jobs*", "retry-storm*")
 @pytest.mark.extended
 @pytest.mark.parametrize("plan", PLANS)
 def test_the_verdict_and_counts_match_the_tables(plan: str, tmp_path: Path) -> None:

@@ -86,12 +86,11 @@ def test_a_signal_that_stays_with_the_script_has_no_effect(
     assert record.took_effect == took_effect, record.error
 
 
-@pytest.mark.exhaustive_except("data-*", "elsewhere-io-error")
 @pytest.mark.further
 @pytest.mark.parametrize(
     "kind",
-    ["disk-full", "bit-flip"]
-    + [pytest.param(kind, marks=pytest.mark.extended) for kind in ("io-error", "slow-fsync", "log-truncate")],
+    ["disk-full", "bit-flip", "log-truncate"]
+    + [pytest.param(kind, marks=pytest.mark.extended) for kind in ("io-error", "slow-fsync")],
 )
 @pytest.mark.parametrize("paths", [["data/wal"], [], ["data/wal", "binlog"]], ids=["data", "output", "elsewhere"])
 def test_a_disk_fault_counts_only_if_it_reached_the_data(

@@ -11,7 +11,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from scripts.release_check import SKIP_EXHAUSTIVE
 from tests.field.case import Case, cases
 from tests.field.comparison import Result
 
@@ -19,8 +18,6 @@ from tests.field.comparison import Result
 _CASE_TIMEOUT_S = 900
 #: The case has only a loopback, and its processes end when this one does.
 _ISOLATED = ("setpriv", "--pdeathsig=KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child")
-#: Compiling its native modules takes longer than all other cases together.
-_EXHAUSTIVE = "directus"
 _ROW = "{:28}{:9}{:12}{:18}{:>10}{:>14}{:>8}{:>9}  {}"
 
 
@@ -53,8 +50,6 @@ def main() -> int:
     if unknown := [word for word in arguments.words if not any(word in name for name in cases())]:
         parser.error(f"no case has {unknown[0]!r} in its name: {', '.join(cases())}")
     selected = [case for name, case in cases().items() if any(word in name for word in arguments.words or [""])]
-    if os.environ.get(SKIP_EXHAUSTIVE):
-        selected = [case for case in selected if case.application.name != _EXHAUSTIVE]
     place = Path(os.environ["FIELD_DIR"]).resolve()
     for case in selected:
         case.application.package.install(place / "packages" / case.application.name)

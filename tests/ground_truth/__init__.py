@@ -21,5 +21,6 @@ ledgers/       the same comparison for ledgers and invariants, with an applicati
 clusters/      the same for command clusters and compose files, whose nodes also log the effect of each fault
 search/        the same for the figures of `explore` and `capacity`
 
-`make test` runs a sample of the offline matrix, the properties and the real runs. `make soak-truth` runs everything.
+`make test` runs a sample of the offline matrix, the properties and the real runs.
+`make soak TRIAL=truth` runs everything.
 """

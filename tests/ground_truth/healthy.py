@@ -1,4 +1,4 @@
-"""Sound systems must pass: at least 49 of 50 runs of healthy plans end VALID. `make soak-healthy` runs it.
+"""Sound systems must pass: at least 49 of 50 runs of healthy plans end VALID. `make soak TRIAL=healthy` runs it.
 
     python -m tests.ground_truth.healthy [--runs N] [--only NAME,...] [--out DIR]
 

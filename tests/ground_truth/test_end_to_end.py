@@ -45,15 +45,6 @@ def marks_of(case: Case) -> list[pytest.MarkDecorator]:
     return [] if case.way in WITHOUT_PLAN else [pytest.mark.extended]
 
 
-@pytest.mark.exhaustive_except(
-    "Store-raft-*",
-    "StockHttp-envelope-*",
-    "StockFastHttp-command-*",
-    "*-command-remote-*",
-    "FastHttp-command-*",
-    "Framed-command-*",
-    "*-run-interrupt-healthy-keys",
-)
 @pytest.mark.further
 @pytest.mark.parametrize("case", [pytest.param(case, id=str(case), marks=marks_of(case)) for case in CASES])
 def test_a_run_agrees_with_the_log(tmp_path: Path, case: Case) -> None:

@@ -1,6 +1,7 @@
 """Every workload, claim and behaviour, offline: the judge's verdict and counts against the store's log."""
 
 import json
+from collections.abc import Iterator
 from functools import cache
 from itertools import product
 from pathlib import Path
@@ -32,20 +33,20 @@ def verdict_of(path: Path, simulation: Simulation, **options: Any) -> dict[str, 
     return judge(write_run(path, simulation, **options), write=False).to_json()
 
 
-def cell(workload: str, behaviour: str, claim: str | None) -> Any:
-    is_decided = claim in (None, *WORKLOADS[workload].decides)
-    # Most cells have a claim of another workload, and differ little from one behaviour to the next.
-    job = pytest.mark.truth if behaviour in (store.HEALTHY, store.LOSES) else pytest.mark.extended
-    return pytest.param(workload, behaviour, claim, marks=() if is_decided else job)
+def cells() -> Iterator[Any]:
+    """Yield every behaviour for the claims that a workload decides, and three behaviours for the other claims."""
+    undecided = {store.HEALTHY: pytest.mark.truth, store.LOSES: pytest.mark.truth, store.STALE: pytest.mark.extended}
+    for workload, behaviour, claim in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS]):
+        if claim in (None, *WORKLOADS[workload].decides):
+            yield pytest.param(0, workload, behaviour, claim)
+        elif behaviour in undecided:
+            yield pytest.param(0, workload, behaviour, claim, marks=undecided[behaviour])
+        if claim is None:
+            yield pytest.param(1, workload, behaviour, claim, marks=pytest.mark.extended)
 
 
-MATRIX = [cell(*one) for one in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS])]
-
-
-@pytest.mark.exhaustive_except("0-*-stale-*", "1-*-None")
 @pytest.mark.sample(28)
-@pytest.mark.parametrize(("workload", "behaviour", "claim"), MATRIX)
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(("seed", "workload", "behaviour", "claim"), list(cells()))
 def test_verdict_and_counts(tmp_path: Path, seed: int, workload: str, behaviour: str, claim: str | None) -> None:
     simulation = simulated(workload, behaviour, seed)
     truth = simulation.truth

@@ -62,7 +62,7 @@ def clean_up(environment, **_):
     get(environment, "/slow")
     block(1.5)
 """
-further, extended = pytest.mark.further, pytest.mark.extended
+extended = pytest.mark.extended
 
 
 def run(folder, script, *options, way="run", plan=""):
@@ -95,7 +95,7 @@ def held(contents):
     ("way", "workers"),
     [
         ("run", 0),
-        pytest.param("run", 2, marks=further),
+        pytest.param("run", 2, marks=extended),
         pytest.param("locust", 0, marks=extended),
         pytest.param("processes", 2, marks=extended),
     ],
@@ -125,7 +125,7 @@ def test_listeners_are_outside_the_period(tmp_path, way, workers):
     assert any("test_start" in text for text in contents.result.observed)
 
 
-@further
+@pytest.mark.extended
 def test_a_request_of_the_load_counts_if_it_ends_during_test_stop(tmp_path):
     script = """
     def on_start(self):

@@ -18,14 +18,12 @@ from tests.ground_truth.simulation import TICK_NS, Simulation, write_run
 #: Names that the product uses itself, or could mistake for its own.
 TARGETS = ("n1", "n7", "raft", "postgres", "store", "system", "shop.eu-1")
 PREFIXES = ("kv ", "queue ", "GET /", "connect ", "n1", "swarmproof-probe", "final", "ü <b>, ", "")
-BEHAVIOURS = [pytest.param(one, marks=() if one == store.LOSES else pytest.mark.truth) for one in store.BEHAVIOURS]
-
-pytestmark = [
-    pytest.mark.parametrize("behaviour", BEHAVIOURS),
-    pytest.mark.parametrize("workload", WORKLOADS),
-    pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in (1, 2))]),
-    pytest.mark.exhaustive_except("healthy-*-1", "loses-*-1"),
+CASES = [
+    *(pytest.param(one, 0, marks=() if one == store.LOSES else pytest.mark.truth) for one in store.BEHAVIOURS),
+    *(pytest.param(one, 1, marks=pytest.mark.extended) for one in (store.HEALTHY, store.LOSES)),
 ]
+
+pytestmark = [pytest.mark.parametrize(("behaviour", "seed"), CASES), pytest.mark.parametrize("workload", WORKLOADS)]
 
 
 @pytest.fixture

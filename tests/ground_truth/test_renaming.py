@@ -20,12 +20,10 @@ from tests.ground_truth.resources import cases as resources
 from tests.ground_truth.values import cases as values
 from tests.support.processes import Process
 
-pytestmark = pytest.mark.further
+pytestmark = pytest.mark.extended
 
 
-@pytest.fixture(
-    params=[pytest.param(0, id="some"), pytest.param(1, id="all", marks=[pytest.mark.extended, pytest.mark.exhaustive])]
-)
+@pytest.fixture(params=[pytest.param(0, id="some"), pytest.param(1, id="all")])
 def choose(request, monkeypatch):
     monkeypatch.setenv(SEED_VARIABLE, os.environ.get(SEED_VARIABLE, str(request.param)))
     return lambda cases, *some: tuple(cases) if request.param else some

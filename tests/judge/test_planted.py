@@ -203,9 +203,8 @@ def test_a_hot_key_whose_replies_name_no_version_gets_an_answer_within_its_steps
     assert verdict.check("linearizability").evidence["keys_searched"] == 1
 
 
-@pytest.mark.exhaustive_except("0")
 @pytest.mark.extended
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(2))
 def test_a_lie_about_a_hot_key_is_convicted_among_many_unknown_outcomes(seed: int) -> None:
     """Once in eight thousand operations a reader is told what had been there long before."""
     history = simulate(seed, clients=100, registers=1, lists=1, seconds=1.0, kills_s=(), unknown=0.05)

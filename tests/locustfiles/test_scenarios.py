@@ -32,7 +32,6 @@ def hosts() -> Iterator[dict[str, str]]:
         yield {name: f"{scheme}://127.0.0.1:{ports[name]}" for name, scheme in SCHEMES.items()}
 
 
-@pytest.mark.exhaustive_except("*-options[03579]")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("scenario", "options"),
@@ -67,7 +66,6 @@ def mixed_options(hosts: dict[str, str]) -> list[str]:
     return [option for name, host in names.items() for option in (f"--{name}-host", hosts[host])]
 
 
-@pytest.mark.exhaustive_except("2")
 @pytest.mark.extended
 @pytest.mark.parametrize("processes", [1, 2])
 def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[str, str], processes: int) -> None:
@@ -79,7 +77,6 @@ def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[s
         assert all(result.requests(name) > 0 for name in names)
 
 
-@pytest.mark.exhaustive_except("envelope", "websocket_rpc")
 @pytest.mark.extended
 @pytest.mark.parametrize("scenario", SCHEMES)
 def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Path, scenario: str) -> None:
@@ -92,7 +89,7 @@ def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Pa
     assert "Traceback" not in result.log
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.extended_except(
     "envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'"
 )

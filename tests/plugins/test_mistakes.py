@@ -87,9 +87,7 @@ def test_an_entry_point_that_cannot_be_used_is_named_and_left_out(tmp_path, monk
     assert detail in str(raised.value)
 
 
-@pytest.mark.exhaustive_except("*-edit[148]-*", "*-edit10-*")
-@pytest.mark.further
-@pytest.mark.extended_except("command-raises")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "edit", "words", "detail"),
     [
@@ -138,7 +136,6 @@ def test_exceptions_of_a_fault_and_a_checker_make_the_run_unknown(tmp_path):
         assert place in checks[check]["reason"].partition(naming(name))[2]
 
 
-@pytest.mark.exhaustive_except("edit[036]")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "edit",
@@ -164,7 +161,6 @@ def test_broken_parts_do_not_affect_a_run_that_does_not_use_them(tmp_path):
     assert_exit(run(tmp_path, edits), tmp_path, 0)
 
 
-@pytest.mark.exhaustive_except("SIGTERM")
 @pytest.mark.extended
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGINT", "SIGHUP"])
 def test_an_interrupted_run_heals_before_it_stops_the_nodes(tmp_path, name):

@@ -65,14 +65,15 @@ def test_explore_tries_the_fault_without_all_faults(run, tmp_path):
     assert "Too many open files" in (tmp_path / rows[1]["directory"] / "nodes/n1/log").read_text()
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_the_workload_finds_every_note(run, tmp_path):
     assert_exit(run(WORKLOAD), tmp_path, 0)
     evidence = checks_in(tmp_path)["durability"]["evidence"]
     assert evidence["acknowledged_writes"] > evidence["lost_writes"] == 0
 
 
-@pytest.mark.extended
+@pytest.mark.further
+@pytest.mark.extended_except("0")
 @pytest.mark.parametrize("workers", [0, 2])
 def test_the_workload_counts_the_notes_that_the_server_forgets(tmp_path, workers):
     env = register(save(tmp_path, ("nodes = 1", 'nodes = 1\narguments = ["--forget"]')))

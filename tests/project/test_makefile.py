@@ -1,4 +1,4 @@
-"""`make setup` on machines where something is missing or was interrupted; a script stands for Python."""
+"""The targets of the Makefile, and `make setup` where something is missing; a script replaces Python."""
 
 import os
 import shutil
@@ -41,7 +41,11 @@ def project(tmp_path: Path) -> Path:
 
 def make_setup(project: Path, python: str) -> subprocess.CompletedProcess[str]:
     executable(project / "python", python)
-    command = ["make", "setup", "PYTHON=./python"]
+    return make(project, "setup", "PYTHON=./python")
+
+
+def make(project: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+    command = ["make", *arguments]
     # The tests themselves may have been started by a make, whose flags are not this one's.
     env = {name: value for name, value in os.environ.items() if not name.startswith(("MAKE", "MFLAGS"))}
     return subprocess.run(
@@ -75,3 +79,38 @@ def test_a_whole_environment_is_kept(project: Path) -> None:
 def test_python_gets_none_of_its_settings(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     assert make_setup(project, WITH_VENV + "! env | grep ^PYTHON\n").returncode == 0
+
+
+def test_the_help_fits_on_half_a_screen(project: Path) -> None:
+    lines = make(project, "help").stdout.splitlines()
+    assert 0 < len(lines) <= 12
+    assert max(map(len, lines)) <= 100
+
+
+@pytest.mark.parametrize(
+    ("trial", "command"),
+    [
+        ("variants", "--job extended"),
+        ("truth", "pytest tests/ground_truth"),
+        ("judge", "transactions.agreement --histories"),
+        ("disk", "fuse.model --examples"),
+        ("power", "run hundred-power-cuts"),
+        ("fleet", "soak_fleet --duration"),
+        ("shop", "soak_shop --runs 7 --jobs 2"),
+        ("rollout", "kubernetes.shop 7"),
+        ("search", "search.soak"),
+        ("healthy", "ground_truth.healthy"),
+    ],
+)
+def test_a_trial_also_runs_under_its_former_target(project: Path, trial: str, command: str) -> None:
+    assert command in make(project, "-n", "soak", f"TRIAL={trial}", "RUNS=7").stdout
+    assert command in make(project, "-n", f"soak-{trial}", "RUNS=7").stdout
+
+
+@pytest.mark.parametrize("target", ["test-further", "test-extended", "test-root", "test-truth", "soak"])
+def test_a_job_keeps_its_target(project: Path, target: str) -> None:
+    assert f"--job {target.removeprefix('test-')}" in make(project, "-n", target).stdout
+
+
+def test_an_unknown_trial_is_refused(project: Path) -> None:
+    assert make(project, "-n", "soak", "TRIAL=jugde").returncode == 2

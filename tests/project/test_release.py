@@ -1,4 +1,4 @@
-"""Every test has a job, every job is scheduled, and `make release-check` passes only if all of them did."""
+"""Every job is scheduled, and `make release-check` passes only if all of them did."""
 
 import os
 import re
@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from scripts import release_check
-from tests.support import jobs, pacing, resume
+from tests.support import pacing, resume
 from tests.support.components import require, yaml_data
 from tests.support.processes import ROOT, Process, wait_until
 
@@ -63,7 +63,7 @@ def test_lanes_run_side_by_side_and_each_has_one_clone(root: Path) -> None:
         "sends": f"touch built; echo | timeout 20 tee {root.parent}/pipe",
         "receives": f"timeout 20 cat {root.parent}/pipe; test ! -e built",
         "follows": f"test -e built; touch {root.parent}/ended",
-        "later": f'test -e {root.parent}/ended; test "${release_check.SKIP_EXHAUSTIVE}"',
+        "later": f"test -e {root.parent}/ended",
     }
     os.mkfifo(root.parent / "pipe")
     for name, script in scripts.items():
@@ -101,31 +101,6 @@ def test_workers_on_a_busy_machine_do_not_all_start_at_once(monkeypatch: pytest.
     with ThreadPoolExecutor(len(workers)) as pool:
         list(pool.map(pacing.Pacing.await_turn, workers))
     assert time.monotonic() - began_s >= 0.3
-
-
-MATRIX = """
-import pytest
-
-@pytest.mark.exhaustive_except({!r})
-@pytest.mark.extended_except("plain")
-@pytest.mark.parametrize("case", ["plain", "kept", "other"])
-def test_it(case): pass
-"""
-
-
-@pytest.mark.extended
-@pytest.mark.parametrize(
-    ("pattern", "skip", "code", "cases"),
-    [("k*", "1", 0, ["plain", "kept"]), ("k*", "", 0, ["plain", "kept", "other"]), ("renamed", "", 2, [])],
-)
-def test_only_the_release_check_leaves_out_exhaustive_cases(
-    tmp_path: Path, pattern: str, skip: str, code: int, cases: list[str]
-) -> None:
-    (module := tmp_path / "test_matrix.py").write_text(MATRIX.format(pattern))
-    command = [sys.executable, "-m", "pytest", "-c", "pyproject.toml", "-p", "tests.conftest", "--co", "-q", module]
-    env = os.environ | {release_check.SKIP_EXHAUSTIVE: skip}
-    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
-    assert (done.returncode, re.findall(r"test_it\[(\w+)", done.stdout)) == (code, cases)
 
 
 @pytest.mark.further
@@ -216,13 +191,6 @@ def test_a_change_outdates_the_tests_that_depend_on_it(root: Path, changed: str,
 def test_uncommitted_changes_are_refused(root: Path) -> None:
     (root / "a.py").touch()
     assert check(root) == (2, [])
-
-
-def test_the_release_check_selects_every_job_of_the_tests() -> None:
-    targets = dict(re.findall(r"^([\w-]+):.*\n((?:\t.*\n)+)", (ROOT / "Makefile").read_text(), re.MULTILINE))
-    scripts = "".join((ROOT / ".ci" / name).read_text() for name in release_check.JOBS)
-    scripts += "".join(targets[name] for name in re.findall(r"\bmake (test[\w-]*)", scripts))
-    assert set(re.findall(r"--job (\w+)", scripts)) == set(jobs.JOBS)
 
 
 def test_the_workflow_runs_every_job() -> None:

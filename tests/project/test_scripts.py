@@ -18,7 +18,6 @@ def run(script: str, *options: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(command, capture_output=True, text=True, timeout=880, check=False, env=env)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.timeout(900)  # the coverage report renders every source file
 def test_a_few_unit_tests_with_everything_switched_on() -> None:

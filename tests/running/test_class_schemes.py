@@ -136,7 +136,6 @@ class Page(HttpUser):
 LINK = '[[fault]]\nkind = "link"\ntarget = "app"\ntoxics = ["latency=5ms"]\nat = "1s"\nfor = "1s"'
 
 
-@pytest.mark.exhaustive_except("workers and a link")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "target", "script", "load"),

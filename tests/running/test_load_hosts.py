@@ -61,7 +61,6 @@ def test_the_scenario_of_one_target_takes_the_one_of_its_kind_or_the_host() -> N
     assert hosts_for("f00d", [ENVELOPE, F00D], "tcp://10.0.0.1:9500") == {"host": "tcp://10.0.0.1:9500"}
 
 
-@pytest.mark.exhaustive_except("mixed.py")
 @pytest.mark.extended
 @pytest.mark.parametrize("name", ["mixed.py", "f00d.py", "load.py"])
 def test_a_users_own_file_is_not_taken_for_the_scenario_of_its_name(name: str, tmp_path: Path) -> None:

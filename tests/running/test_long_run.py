@@ -137,7 +137,6 @@ def post(port: int, route: str) -> bool:
     return False
 
 
-@pytest.mark.exhaustive_except("run", "locust-sigterm")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "number", "lost"),
@@ -163,7 +162,6 @@ def test_the_verdict_precedes_the_export_and_outlasts_its_interruption(start, tm
     assert exported(run) == rows_in(tmp_path)
 
 
-@pytest.mark.exhaustive_except("run")
 @EXTENDED
 @pytest.mark.parametrize("command", [(*RUN, "--web"), (*LOCUST, "--web-host", "127.0.0.1")], ids=["run", "locust"])
 def test_stop_in_the_web_ui_waits_for_slow_work(start, tmp_path, command) -> None:
@@ -204,7 +202,6 @@ def test_a_stuck_locust_is_killed_with_a_message(start, tmp_path) -> None:
     assert exported(run) > 0
 
 
-@pytest.mark.exhaustive_except("command[03]-*")
 @EXTENDED
 @pytest.mark.parametrize(
     ("command", "first", "second", "exit_code"),

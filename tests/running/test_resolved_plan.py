@@ -154,7 +154,6 @@ def test_a_run_with_a_run_time_imports_the_locustfile_only_in_locust(tmp_path: P
     assert (swarmproof("run", plan, directory=tmp_path).returncode, imports(tmp_path)) == (0, 1)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(("extra", "code"), [(IMPORTED, 0), (MENTIONED, 3)], ids=["shape", "no shape"])
 def test_locust_decides_for_a_script_whose_import_needs_the_services(extra: str, code: int, tmp_path: Path) -> None:
@@ -173,7 +172,6 @@ def test_run_plan_needs_a_run_time_or_a_real_shape(tmp_path: Path) -> None:
     assert not (tmp_path / "refused").exists()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(("extra", "expected"), [(IMPORTED, (0, 3)), (MENTIONED, (3, 1))], ids=["shape", "no shape"])
 def test_repeat_looks_for_the_shape_once(extra: str, expected: tuple[int, int], tmp_path: Path) -> None:

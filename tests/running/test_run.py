@@ -108,7 +108,6 @@ def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: P
     assert f'name="threshold {limit.replace("over 2s > ", "over 2s &gt; ")}"' in run.file("junit.xml").read_text()
 
 
-@pytest.mark.exhaustive_except("2")
 @pytest.mark.extended
 @pytest.mark.parametrize("workers", ["0", "2"])
 def test_an_open_load_says_what_became_of_its_arrivals(tmp_path: Path, workers: str) -> None:
@@ -142,6 +141,9 @@ def test_ctrl_c_ends_the_load_early_and_still_gives_a_verdict(tmp_path: Path) ->
     options = ("-t", "300s", *LIGHT, "--fault", "pause follower @1s")
     command = Command("run", "raft-failover", *options, directory=tmp_path)
     command.read_until("SIGSTOP")
+    # On a busy machine the fault can precede the first write, and without a write there is no final read.
+    progress = ProgressReader(latest(tmp_path))
+    wait_until(lambda: any("kv put" in line["operations"] for line in progress.read_new()), "a write")
     command.signal(signal.SIGINT)
     text = command.read_until("report.html")
     assert "Ctrl-C: ending the load early" in text
@@ -285,7 +287,7 @@ def test_faults_can_be_struck_by_hand_during_a_run(tmp_path: Path) -> None:
     command.close()
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen(tmp_path: Path) -> None:
     load = '[load]\nlocustfile = "{}"\nusers = 4\nrate = "100/s"\nrun_time = "5s"\n'
     (tmp_path / "doubled.toml").write_text(

@@ -201,7 +201,6 @@ def test_a_locustfile_in_place_of_a_plan_runs_until_its_shape_ends(project: Path
     assert store.outcomes("GET /api/gone")[1] == 0  # the script took it for good
 
 
-@pytest.mark.exhaustive_except("longer", "stages as long")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("shape", "is_cut"),

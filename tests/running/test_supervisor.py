@@ -197,7 +197,7 @@ def test_links_can_be_cut_on_command_and_die_with_the_supervisor(up: Up, tmp_pat
     wait_until(lambda: not list(run.glob("nodes/links/*.sock")), "the proxy's socket to be removed")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_links_end_with_a_signal_and_a_proxy_that_dies_is_reported(up: Up, tmp_path: Path) -> None:
     command = up("--links", "envelope")
     (proxy,) = [line for line in processes_with(command.mark) if "swarmproof.targets.network.proxy" in line]
@@ -209,7 +209,7 @@ def test_links_end_with_a_signal_and_a_proxy_that_dies_is_reported(up: Up, tmp_p
     assert not list((tmp_path / "runs").glob("*/nodes/links/*.sock"))
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_server_can_be_asked_to_misbehave(up: Up, tmp_path: Path) -> None:
     command = up("f00d")
     struck = swarmproof("fault", "mode", "f00d", "mode=TIMEOUT", directory=tmp_path)

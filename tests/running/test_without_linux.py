@@ -22,7 +22,6 @@ FAULTS = (
 )
 
 
-@pytest.mark.exhaustive
 def test_a_leader_is_killed_and_judged_without_epoll_waitid_proc_and_fdatasync(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

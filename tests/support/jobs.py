@@ -1,20 +1,24 @@
-"""The CI job that runs a test. `pytest --job NAME` selects its tests, and every test belongs to exactly one."""
+"""The job that runs a test. `pytest --job NAME` selects its tests, and every test belongs to exactly one."""
 
-import os
+import re
 from collections.abc import Collection
-from fnmatch import fnmatchcase
 from random import Random
 
 import pytest
 
-from scripts.release_check import SKIP_EXHAUSTIVE
+from tests.support import features
 
-#: Markers that take a test out of the main suite, into the job of that name. The first that a test has decides.
-MARKERS = ("kubernetes", "containers", "soak", "stores", "truth", "extended", "root", "further")
 MAIN = "main"
-JOBS = (MAIN, *MARKERS)
-#: The jobs of .ci/run. None of their tests is `exhaustive`.
-ON_EACH_PUSH = (MAIN, "further", "root", "truth")
+#: The jobs that each of the three levels adds to the one before: `make test`, .ci/run and the release check.
+SUITE = (MAIN,)
+LANDING = ("truth", "root", "further")
+RELEASE = ("kubernetes", "containers", "soak", "stores", "extended")
+#: A marker takes a test into the job of its name. The first of these that a test has decides.
+MARKERS = (*RELEASE, *LANDING)
+JOBS = (*SUITE, *MARKERS)
+#: These jobs collect only the files in which `grep -E` finds the pattern, because collecting all takes long.
+FILE_PATTERNS = {job: rf"mark\.{job}" for job in ("kubernetes", "containers", "soak", "stores", "truth")}
+FILE_PATTERNS["root"] = r"mark\.root|also_as_root"
 
 #: For a test of code that takes another path as root: CI runs the main suite as an ordinary user.
 also_as_root = pytest.mark.parametrize(
@@ -31,7 +35,7 @@ def _job_of_item(item: pytest.Item) -> str:
 
 
 def divide_cases(cases: list[pytest.Function]) -> None:
-    """Apply `extended_except`, `sample` and `exhaustive_except` to the cases of one parametrized test."""
+    """Apply `extended_except` and `sample` to the cases of one parametrized test."""
     if marker := cases[0].get_closest_marker("extended_except"):
         # Otherwise, renaming a case would remove it from `make test`.
         if unknown := set(marker.args) - {case.callspec.id for case in cases}:
@@ -45,28 +49,22 @@ def divide_cases(cases: list[pytest.Function]) -> None:
         Random(cases[0].originalname).shuffle(others)
         for case in others[marker.args[0] - 1 :]:
             case.add_marker(pytest.mark.further)
-    if marker := cases[0].get_closest_marker("exhaustive_except"):
-        for case in _without(marker.args, cases):
-            if _job_of_item(case) not in ON_EACH_PUSH:
-                case.add_marker(pytest.mark.exhaustive)
 
 
-def _without(patterns: Collection[str], cases: list[pytest.Function]) -> list[pytest.Function]:
-    matched = set()
-    for pattern in patterns:
-        if not (matching := {case for case in cases if fnmatchcase(case.callspec.id, pattern)}):
-            raise pytest.Collector.CollectError(f"{cases[0].originalname} has no case {pattern!r}")
-        matched |= matching
-    return [case for case in cases if case not in matched]
-
-
-def _is_wanted(item: pytest.Item, job: str | None) -> bool:
-    if os.environ.get(SKIP_EXHAUSTIVE) and item.get_closest_marker("exhaustive"):
-        return False
-    return job is None or job == _job_of_item(item)
+def check_cases(cases: list[pytest.Function]) -> None:
+    """Refuse a test that its job would not find, and one that .ci/run would leave out although a feature names it."""
+    jobs = {case.nodeid: _job_of_item(case) for case in cases}
+    for job in FILE_PATTERNS.keys() & jobs.values():
+        if not re.search(FILE_PATTERNS[job], cases[0].path.read_text()):
+            raise pytest.Collector.CollectError(f"the job {job} only finds files that contain `mark.{job}`")
+    for name in features.cases_of(cases[0].nodeid):
+        found = {job for case, job in jobs.items() if features.includes(name, case)}
+        if not found or not found.isdisjoint(RELEASE):
+            raise pytest.Collector.CollectError(f"tests/support/features.py names {name}, which .ci/run does not run")
 
 
 def select(config: pytest.Config, items: list[pytest.Item]) -> None:
-    is_wanted = [_is_wanted(item, config.getoption("job")) for item in items]
+    wanted = config.getoption("job") or JOBS
+    is_wanted = [_job_of_item(item) in wanted for item in items]
     config.hook.pytest_deselected(items=[item for item, keep in zip(items, is_wanted, strict=True) if not keep])
     items[:] = [item for item, keep in zip(items, is_wanted, strict=True) if keep]

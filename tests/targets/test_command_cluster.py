@@ -180,7 +180,6 @@ def test_the_proxy_serves_only_peers_that_cannot_bypass_it(command: str, init: A
     assert CommandTable(kind="command", nodes=3, command=command, init=init).proxies_peers is expected
 
 
-@pytest.mark.exhaustive_except("namespaces")
 @pytest.mark.extended
 @pytest.mark.parametrize("network", ["", pytest.param("namespaces", marks=pytest.mark.extended)])
 def test_the_users_standing_finds_the_leader(tmp_path: Path, network: str) -> None:
@@ -202,7 +201,6 @@ def test_a_leader_fault_needs_a_way_to_find_the_leader(tmp_path: Path) -> None:
     assert "standing()" in done.stderr
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize("ready", ["tcp", "log:init"])
 def test_a_program_bound_to_loopback_in_a_namespace(tmp_path: Path, ready: str) -> None:

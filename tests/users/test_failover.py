@@ -19,7 +19,7 @@ further, extended = pytest.mark.further, pytest.mark.extended
     ("scenario", "server", "options", "hangs"),
     [
         ("envelope", EnvelopeServer, "--engine", False),
-        pytest.param("f00d", Device, "", False, marks=further),
+        pytest.param("f00d", Device, "", False, marks=extended),
         pytest.param("websocket_rpc", RpcServer, "--engine --timeout 1.5", True, marks=further),
         pytest.param("envelope", EnvelopeServer, "--processes 3", False, marks=extended),
         pytest.param("f00d", Device, "--engine --f00d-connections reuse", False, marks=extended),

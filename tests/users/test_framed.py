@@ -41,7 +41,7 @@ def test_a_protocol_of_ones_own_runs_with_many_requests_in_flight(tmp_path: Path
     assert "line capitals" in (result.run.path / "requests.csv").read_text()
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_its_own_check_and_the_cores_checks_find_what_is_wrong(tmp_path: Path) -> None:
     with LineServer((LOWER, TWICE, GARBAGE), quota=QUOTA) as server:
         host = f"tcp://127.0.0.1:{server.port}"

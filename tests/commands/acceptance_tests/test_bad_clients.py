@@ -26,7 +26,7 @@ def test_two_hundred_hostile_clients_attack_and_no_good_one_fails() -> None:
         assert any(re.match(rf"{kind} +\d+  ", line) for line in lines), kind
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_option_alone_means_one_of_each_kind() -> None:
     command = [sys.executable, "-m", "swarmproof.commands.cli", "integration-test", "--clients", "3", "--frames", "5"]
     done = subprocess.run(

@@ -58,7 +58,7 @@ def test_the_command_exits_with_0_and_leaves_nothing(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_node_whose_port_is_taken_fails_with_a_sentence_and_stops_the_others(tmp_path: Path) -> None:
     first, second, third = free_ports(3)
     with socket.create_server(("127.0.0.1", second)):
@@ -90,14 +90,14 @@ def test_a_node_that_does_not_start_fails_with_what_it_says(monkeypatch: pytest.
     assert lines[1].startswith("FAIL: n1 did not start: it exited with code")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_ports_that_are_none_are_a_users_mistake(tmp_path: Path) -> None:
     done = swarmproof("election-test", "--ports", "9001,x", directory=tmp_path)
     assert done.returncode == 3
     assert done.stderr == "error: --ports 9001,x must be three ports, such as 9001,9002,9003\n"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_folder_that_an_earlier_cluster_left_is_refused_in_a_sentence(tmp_path: Path) -> None:
     (tmp_path / "n1").mkdir()
     done = swarmproof("election-test", "--keep", str(tmp_path), directory=tmp_path)

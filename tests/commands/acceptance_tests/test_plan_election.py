@@ -57,7 +57,7 @@ def write_plan(folder: Path, nodes: int) -> None:
     (folder / "plan.toml").write_text(start.replace("nodes = 3", f"nodes = {nodes}"))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("nodes", "arguments"), [(1, ["plan.toml"]), (3, ["plan.toml", "--ports=1,2,3"]), (3, ["--within=1"])]
 )
@@ -68,13 +68,13 @@ def test_bad_input_is_refused_before_the_start(tmp_path: Path, nodes: int, argum
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_new_cluster_passes(tmp_path: Path) -> None:
     write_cluster("mine", tmp_path)
     assert_exit(swarmproof("election-test", "plan.toml", directory=tmp_path), tmp_path, 0)
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_two_nodes_fail_for_lack_of_a_majority(tmp_path: Path) -> None:
     write_plan(tmp_path, 2)
     done = swarmproof("election-test", "plan.toml", "--within=1", directory=tmp_path)

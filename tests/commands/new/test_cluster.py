@@ -20,7 +20,6 @@ def test_the_path_of_the_interpreter_is_quoted(tmp_path: Path, monkeypatch: pyte
     assert shlex.split(target["command"])[0] == sys.executable
 
 
-@pytest.mark.exhaustive_except("auto")
 @pytest.mark.extended
 @pytest.mark.parametrize("first_line", ["", 'network = "proxy"\n'], ids=["auto", "proxy"])
 def test_the_plan_is_valid(tmp_path: Path, first_line: str) -> None:

@@ -1,6 +1,7 @@
 """What `swarmproof new plan` writes for a locustfile is a plan that works, and it never overwrites anything."""
 
 import re
+import sys
 import tomllib
 from pathlib import Path
 
@@ -10,8 +11,36 @@ from swarmproof.commands.new.plan import plan_text, write_plan
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.running.plan.schema import load_plan
 from tests.support.leftovers import swarmproof
+from tests.support.verdicts import assert_exit
 
 SCRIPT = "from locust import HttpUser\n\n\nclass Page(HttpUser):\n    host = 'http://localhost:8123/api'\n"
+ORDERS = """
+from locust import HttpUser, constant, task
+from swarmproof import Ledger
+
+orders = Ledger("orders", read=lambda client: client.get("/").text.split())
+
+class Customer(HttpUser):
+    wait_time = constant(0.1)
+
+    @task
+    def buy(self):
+        with orders.write() as ref:
+            self.client.post(f"/?{ref}", name="buy")
+"""
+SHOP = """
+import sys
+from wsgiref.simple_server import make_server
+
+def shop(request, respond):
+    if request["REQUEST_METHOD"] == "POST":
+        print(request["QUERY_STRING"], file=orders, flush=True)
+    respond("200 OK", [])
+    return [open("orders", "rb").read()]
+
+orders = open("orders", sys.argv[2])
+make_server("127.0.0.1", int(sys.argv[1]), shop).serve_forever()
+"""
 
 
 @pytest.fixture
@@ -205,3 +234,17 @@ def test_the_run_chooses_a_port_that_nobody_names(script: Path, text: str, given
     write_plan(script, "./serve {port}", given, script.with_name("plan.toml"))
     plan = load_plan(str(script.with_name("plan.toml")))[1]
     assert (plan.target[0].port, plan.target[0].ready, plan.load.host) == (None, "tcp", host)
+
+
+@pytest.mark.further
+@pytest.mark.parametrize(("file_mode", "code"), [("a", 0), ("w", 1)], ids=["keeps", "forgets"])
+def test_its_kill_shows_whether_the_server_keeps_its_writes(tmp_path: Path, file_mode: str, code: int) -> None:
+    (tmp_path / "customers.py").write_text(ORDERS)
+    (tmp_path / "shop.py").write_text(SHOP)
+    command = f"{sys.executable} shop.py {{port}} {file_mode}"
+    assert swarmproof("new", "plan", "customers.py", "--command", command, directory=tmp_path).returncode == 0
+    plan = tmp_path / "plan.toml"
+    shorter = re.sub(r"(?m)^(warm_up|login_wait) = .*", "", plan.read_text())
+    shorter = re.sub(r"(?m)^(at|restart_after) = .*", r'\1 = "2s"', shorter)
+    plan.write_text(shorter + "[evidence]\nrecovery_within_s = 4\n")
+    assert_exit(swarmproof("run", "plan.toml", "-u", "2", directory=tmp_path), tmp_path, code)

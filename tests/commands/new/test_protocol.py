@@ -41,7 +41,6 @@ def test_its_scenario_runs_under_plain_locust_in_engine_mode(written: Path) -> N
         server.close()
 
 
-@pytest.mark.exhaustive_except("Lines-*", "socket-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "sentence"),

@@ -28,7 +28,7 @@ def test_what_it_writes_is_in_good_order(written: Written) -> None:
         assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_the_tests_that_it_writes_pass(written: Written) -> None:
     done = run("pytest", "-q", "-p", "no:cacheprovider", directory=written.folder)
     assert done.returncode == 0, done.stdout

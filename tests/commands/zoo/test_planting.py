@@ -48,7 +48,7 @@ def test_the_switch_is_on_at_1_and_at_nothing_else(switch: str) -> None:
     assert start("envelope", "--bug", "wrong-version", switch=switch).returncode == 3
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_an_unknown_bug_is_refused_with_the_names_that_there_are(server: str) -> None:
     done = start(server, "--bug", "bedbug", switch="1")
@@ -57,7 +57,7 @@ def test_an_unknown_bug_is_refused_with_the_names_that_there_are(server: str) ->
     assert all(name in done.stderr for name in BUGS_OF[server])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_a_planted_bug_is_said_loudly_at_the_start(server: str) -> None:
     name = next(iter(BUGS_OF[server]))
@@ -67,7 +67,7 @@ def test_a_planted_bug_is_said_loudly_at_the_start(server: str) -> None:
     assert f"bug={name}" in line
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_the_switch_alone_plants_nothing(server: str) -> None:
     with ServerProcess(server, env=SWITCHED_ON) as process:

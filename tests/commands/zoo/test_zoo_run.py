@@ -18,7 +18,7 @@ def test_the_zoo_lists_its_bugs(tmp_path: Path) -> None:
         assert name in listed.stdout
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_name_that_is_not_in_the_zoo_is_one_sentence(tmp_path: Path) -> None:
     refused = swarmproof("zoo", "run", "unicorn", directory=tmp_path)
     assert refused.returncode == 3
@@ -38,7 +38,6 @@ def test_a_lie_on_the_wire_is_caught_and_its_healthy_twin_is_left_alone(tmp_path
     assert "| altered-timestamp | 1/1 |" in (tmp_path / "table.md").read_text()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.timeout(WITHIN_S + 20)
 def test_a_message_that_comes_twice_is_no_lie_and_no_receive_is_cut_off_at_the_end(tmp_path: Path) -> None:

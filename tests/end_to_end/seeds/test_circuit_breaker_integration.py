@@ -75,7 +75,6 @@ def test_breaker_transitions_with_real_connection_failures(tmp_path: Path) -> No
     assert 5 <= failures <= 5 + 4 + 3 * len(seen)
 
 
-@pytest.mark.exhaustive_except("envelope-8")
 @pytest.mark.extended
 @pytest.mark.parametrize(("name", "depth"), [("envelope", 8), ("f00d", 8), ("websocket_echo", 1), ("websocket_rpc", 8)])
 def test_breaker_in_engine_mode_goes_the_same_way(name: str, depth: int, tmp_path: Path) -> None:

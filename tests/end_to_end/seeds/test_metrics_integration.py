@@ -63,7 +63,6 @@ def test_metrics_accuracy_under_load_with_failures(tmp_path: Path) -> None:
     assert (result.errors, result.violations) == ({}, {})
 
 
-@pytest.mark.exhaustive_except("websocket_rpc-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "scenario"),

@@ -48,8 +48,7 @@ def test_connection_establishment_with_authentication(tmp_path: Path, token_file
     assert TOKEN not in good.log
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("16")
+@pytest.mark.extended
 @pytest.mark.parametrize("depth", ["1", "16"])
 def test_messages_sent_and_received_without_corruption(tmp_path: Path, token_file: str, depth: str) -> None:
     with ServerProcess("websocket_tools", "--no-limits", env=TOKEN_ENV) as server:

@@ -247,7 +247,7 @@ def ask_until(port: int, over: threading.Event) -> None:
                 connection.status()
 
 
-@pytest.mark.extended
+@pytest.mark.further
 @pytest.mark.parametrize("text", ["kill-election leader restart 500ms", "rolling-kill all restart 100ms"])
 def test_kills_in_a_sequence(text: str, laboratory: Laboratory) -> None:
     starts = [member.process.starts for member in laboratory.cluster.members]

@@ -81,7 +81,7 @@ def test_a_compatible_migration_and_rollback_are_recorded_as_the_application_saw
     assert not run.files_with(SECRET)
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_migration_that_breaks_the_old_version_fails_the_run(tmp_path):
     run = Run(tmp_path, plan(migrating("rename"), more=NO_FAILURES))
     failed = [one for one in run.served if one.status == 500]
@@ -92,7 +92,7 @@ def test_a_migration_that_breaks_the_old_version_fails_the_run(tmp_path):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_path):
     kill = '[[fault]]\nkind = "kill"\ntarget = "app1"\nat = "6s"\nrestart_after = "0.1s"'
     fault = f'command = "{APP} serve {{port}} . 3-{{name}}"'
@@ -104,7 +104,6 @@ def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_pat
     assert "3-app1" in {one.version for one in run.served if one.at_ns > killed.healed_ns}
 
 
-@pytest.mark.exhaustive_except("*-keys0-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "keys", "words"),
@@ -128,7 +127,6 @@ def test_a_version_that_never_serves_is_unknown_and_the_old_one_goes_on(tmp_path
     assert late == {one.instance for one in run.served}
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "words"),
@@ -143,7 +141,6 @@ def test_a_deploy_that_is_cut_short_is_unknown(tmp_path, fault, words):
     assert words in run.check("faults")["reason"]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(("wait", "target"), [("interval", "app"), ("rollback_after", "app2")])
 def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait, target):
@@ -160,8 +157,8 @@ def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait
     assert late == {(one.instance, "1") for one in run.served}
 
 
-@pytest.mark.exhaustive_except("no-orders-*")
-@pytest.mark.extended
+@pytest.mark.further
+@pytest.mark.extended_except('no-orders-rollback_after = "2s"')
 @pytest.mark.parametrize(
     ("version", "option"), [("no-orders", 'rollback_after = "2s"'), ("failing", 'ready_within = "14s"')]
 )
@@ -196,7 +193,6 @@ def test_a_deploy_that_changes_nothing_is_not_tested(tmp_path, monkeypatch):
     assert [one.took_effect for one in twice.faults] == [True, False]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_shrink_keeps_a_deploy_without_its_secrets(tmp_path, monkeypatch):
     monkeypatch.setenv("VAULT", SECRET)

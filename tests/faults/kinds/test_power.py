@@ -119,7 +119,7 @@ def test_who_syncs_each_write_loses_the_one_under_way_also_on_a_disk_that_was_sl
     target.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("disk", ["journal", None])
 def test_a_dead_disk_of_a_killed_run_is_cleared_away(
     around: Surroundings, tmp_path: Path, disk: Literal["journal"] | None
@@ -245,7 +245,7 @@ def test_what_an_init_step_wrote_counts_as_synced(around: Surroundings, tmp_path
         stop_all([store, init])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_run_that_cuts_the_power_of_a_program_records_the_limits(around: Surroundings, tmp_path: Path) -> None:
     target, plan = writer(around, tmp_path, "quiet"), parse_plan('[load]\nlocustfile = "raft_kv"', "plan")
     target.start()

@@ -87,7 +87,6 @@ recovery_within_s = 2
 """
 
 
-@pytest.mark.exhaustive_except("before-*-12-0", "never-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("how", "path", "pause_s", "code"),

@@ -86,7 +86,7 @@ def test_a_rolling_restart_drains_each_instance_and_waits_until_it_is_ready(star
     assert (record.took_effect, record.error, record.effect_ns) == (True, "", record.requested_ns)
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_rolling_restart_stops_at_an_instance_that_does_not_come_back(start: Start, tmp_path: Path) -> None:
     supervisor = start(prefork(tmp_path))
     (tmp_path / "broken-app1").touch()
@@ -143,7 +143,8 @@ def test_term_signals_the_whole_group_by_default(start: Start, tmp_path: Path) -
         time.sleep(0.01)
 
 
-@pytest.mark.extended
+@pytest.mark.further
+@pytest.mark.extended_except("plain-0")
 @pytest.mark.parametrize(("option", "restarts"), [("plain", 0), ("careless", 1), ("fragile", 1)])
 def test_a_killed_child_is_replaced_by_its_parent_or_by_a_restart(
     start: Start, tmp_path: Path, option: str, restarts: int

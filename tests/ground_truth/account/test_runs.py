@@ -42,9 +42,10 @@ REMOVALS = {
     "Coroutine": (rules.UNRUNNABLE_TASK, "Coroutine.order"),
     "DecoratedCoroutine": (rules.UNRUNNABLE_TASK, "DecoratedCoroutine.order"),
 }
+ON_LANDING = {("run", 0): (), ("workers", 2): pytest.mark.further}
 MATRIX = [
-    pytest.param(way, seed, marks=[pytest.mark.extended] if seed != place else [pytest.mark.further] * bool(place))
-    for place, way in enumerate(WAYS)
+    pytest.param(way, seed, marks=ON_LANDING.get((way, seed), pytest.mark.extended))
+    for way in WAYS
     for seed in range(3)
 ]
 
@@ -132,20 +133,20 @@ def test_each_removal_alone_is_no_pass(tmp_path, seed, name):
     run.assert_account_matches_log()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_declarations_cover_expected_failures(tmp_path):
     options = "--tolerate", "failures{GET /checkout}", "--tolerate", "early-end{RefusedLogin}"
     assert Run(tmp_path, "run", 0, ["Steady", "BrokenCheckout", "RefusedLogin"], *options).code == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_an_unfinished_ramp_is_noted(tmp_path):
     run = Run(tmp_path, "run", 0, ["Steady"], "-r", "1", users=50)
     assert (run.code, run.observed("noted")) == (0, {(rules.FEWER_USERS, "")})
 
 
 @pytest.mark.further
-@pytest.mark.parametrize("plain_workers", [1, 2])
+@pytest.mark.parametrize("plain_workers", [1, pytest.param(2, marks=pytest.mark.extended)])
 def test_a_worker_without_records_is_named(tmp_path, plain_workers):
     run = Run(tmp_path, "workers", 0, ["Steady"], plain_workers=plain_workers)
     unrecorded = {(rules.UNRECORDED_WORKER, worker["name"]) for worker in run.workers if worker["held"] is None}

@@ -50,7 +50,6 @@ def case(behaviour, truth, *found, fault="", is_open=False, mark=pytest.mark.soa
     return pytest.param(behaviour, fault, (truth, set(found), is_open), id=name, marks=mark)
 
 
-@pytest.mark.exhaustive_except("*-logs-replaces", "crashes-neglects", "works-kill-child", "pauses")
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("behaviour", "fault", "expected"),

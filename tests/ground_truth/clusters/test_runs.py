@@ -23,10 +23,9 @@ def mark_of(case: Case) -> pytest.MarkDecorator:
         return pytest.mark.containers
     if case.target == KUBERNETES:
         return pytest.mark.kubernetes
-    return pytest.mark.extended if case.fault == "partition" else pytest.mark.soak
+    return pytest.mark.further if case.fault == "partition" else pytest.mark.soak
 
 
-@pytest.mark.exhaustive_except("*-partition-*")
 @pytest.mark.parametrize("case", [pytest.param(case, id="-".join(case), marks=mark_of(case)) for case in CASES])
 def test_a_run_agrees_with_the_logs(tmp_path: Path, case: Case) -> None:
     if case.target == COMMAND:

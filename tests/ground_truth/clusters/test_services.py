@@ -109,7 +109,6 @@ def param(case):
     return pytest.param(case, id=name, marks=pytest.mark.containers if case.interval_s else mark)
 
 
-@pytest.mark.exhaustive_except("retries-valid-*", "stuck-invalid-[01]", "loops-*", "periodic-*", "degrades-*")
 @pytest.mark.parametrize("case", [param(case) for case in COMMANDS + CONTAINERS])
 def test_the_verdict_agrees_with_the_workers_log(tmp_path, case):
     with WorkerRun(tmp_path) as run:

@@ -122,7 +122,8 @@ REAL = [
     *SAMPLE,
     *(Real(LEDGER, way) for way in (cases.WEB, cases.REMOTE, cases.LOCUST)),
     Real(LEDGER, cases.RUN, 14),
-    *(Real(workload, way, 4) for workload in (VALUES, RESOURCE) for way in (cases.WORKERS, cases.MASTER)),
+    Real(VALUES, cases.WORKERS, 4),
+    Real(RESOURCE, cases.MASTER, 4),
 ]
 OF_STORES = [Real(workload, cases.RUN, 14) for workload in entries.WORKLOADS]
 

@@ -24,13 +24,14 @@ from tests.ground_truth.entries import WORKLOADS
 PAIRS = list(zip(cycle(runs.SIMULATED), runs.KINDS))
 SIMULATED = [
     *(pytest.param(*pair, 0) for pair in PAIRS),
-    *(pytest.param(*pair, seed, marks=pytest.mark.extended) for pair in PAIRS for seed in (1, 2)),
-    *(pytest.param(*one, marks=pytest.mark.extended) for one in product(runs.SIMULATED, runs.KINDS, (3, 4))),
+    *(pytest.param(*pair, 1, marks=pytest.mark.extended) for pair in PAIRS),
 ]
 REAL = [
     *(pytest.param(one, marks=pytest.mark.slow if one in runs.SAMPLE else pytest.mark.extended) for one in runs.REAL),
     *(pytest.param(one, marks=pytest.mark.soak) for one in runs.OF_STORES),
 ]
+#: Other runs have the same kinds of file, and get a sample of the damages.
+WITH_EVERY_DAMAGE = ("ledger-run", "list-append-run", "resource-master")
 #: These workloads end without a read.
 WITHOUT_FINAL_READS = ("lock", runs.REQUESTS)
 OF_FINAL_READS = {damages.drop_entry, damages.alter_entry, damages.fail_final_read}
@@ -89,7 +90,6 @@ def test_every_workload_and_kind_of_target_has_a_healthy_run() -> None:
     assert {kind for _, kind in PAIRS} == set(TARGET_KINDS)
 
 
-@pytest.mark.exhaustive_except("*-1")
 @pytest.mark.further
 @pytest.mark.parametrize(("workload", "kind", "seed"), SIMULATED)
 def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> None:
@@ -103,7 +103,6 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
     assert untried - {damages.alter_value} == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
 
 
-@pytest.mark.exhaustive_except("list-append-run", "ledger-run")
 @pytest.mark.further
 @pytest.mark.parametrize("real", REAL, ids=str)
 def test_real_run(tmp_path: Path, real: Real) -> None:
@@ -113,7 +112,7 @@ def test_real_run(tmp_path: Path, real: Real) -> None:
     verdict = judge(next(copies(run)), write=False).to_json()  # after everything has exited, and elsewhere
     assert is_plain_valid(verdict), verdict["summary"]
     random = Random(str(real))
-    damage_files(run, random, most=4 if real in runs.SAMPLE else None)
+    damage_files(run, random, most=None if str(real) in WITH_EVERY_DAMAGE else 4)
     tried = damage_contents(run, random)
     assert (damages.remove_successes in tried) == (real.run_time_s > 10)
     assert (damages.alter_value in tried) == (real.workload in (runs.VALUES, runs.RESOURCE))

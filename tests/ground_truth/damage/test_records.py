@@ -227,7 +227,6 @@ def test_troubles_of_the_run_itself_are_observations(
     assert verdict["verdict"] == ("valid" if effect == "noted" else "unknown")
 
 
-@pytest.mark.exhaustive_except("workers")
 @pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -250,7 +249,6 @@ def test_a_writer_stops_at_its_first_error(tmp_path: Path, way: str) -> None:
         assert numbers == list(range(1, len(numbers) + 1))
 
 
-@pytest.mark.exhaustive_except("master")
 @pytest.mark.extended
 @pytest.mark.parametrize("way", cases.WITHOUT_PLAN)
 def test_a_load_test_without_a_verdict_lists_its_files(tmp_path: Path, way: str) -> None:

@@ -97,7 +97,8 @@ def test_an_invariant_that_writes_runs_once(reading: Run) -> None:
     assert omitted == {"valid remembers", "valid other session", "valid sql", "valid limited"}
 
 
-@pytest.mark.parametrize("seed", [pytest.param(1, marks=pytest.mark.further), pytest.param(2, marks=EXTENDED)])
+@pytest.mark.extended
+@pytest.mark.parametrize("seed", [1, 2])
 def test_other_words_give_the_same_verdicts(tmp_path: Path, seed: int) -> None:
     run(tmp_path, "reading_users.py", seed=seed).assert_verdicts_as_named()
 
@@ -115,12 +116,11 @@ WRITES = [
 ]
 
 
-@pytest.mark.exhaustive_except("private-*-0", "status/409-*-None", "form-*-4", "buy-*-None")
 @pytest.mark.parametrize(
     ("target", "workers", "is_stored", "seed"),
     [
         pytest.param("gate", 0, False, 1, marks=pytest.mark.further),
-        *(pytest.param(*case, seed, marks=EXTENDED) for number, case in enumerate(WRITES) for seed in (None, number)),
+        *(pytest.param(*case, None if number % 2 else number, marks=EXTENDED) for number, case in enumerate(WRITES)),
     ],
 )
 def test_writes_that_are_turned_away_test_nothing(

@@ -122,7 +122,6 @@ def invariants_in(folder: Path, writes: str, workers: int, stop_s: float = 0) ->
     return found
 
 
-@pytest.mark.exhaustive_except("1.5")
 @pytest.mark.extended
 @pytest.mark.parametrize("stop_s", [pytest.param(0, marks=pytest.mark.extended), 1.5])
 def test_an_invariant_that_reads_the_state_of_workers_is_unknown(tmp_path: Path, stop_s: float) -> None:

@@ -36,7 +36,6 @@ EXTENDED = [
 ]
 
 
-@pytest.mark.exhaustive_except("plan-*", "ends-*", "workers-healthy", "processes-one-loss")
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("way", "selection"), [*SAMPLE, *(pytest.param(*run, marks=pytest.mark.extended) for run in EXTENDED)]
@@ -72,7 +71,6 @@ def test_intact_ledgers_and_good_reads_do_not_hide_failing_writes(tmp_path: Path
     assert (recovered["GET shop"], recovered["POST shop"], outcome.verdict["verdict"]) == (True, False, INVALID)
 
 
-@pytest.mark.exhaustive_except("few-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(("selection", "overall"), [("few", UNKNOWN), ("all", INVALID)])
 def test_a_killed_worker_neither_invents_nor_hides_violations(tmp_path: Path, selection: str, overall: str) -> None:

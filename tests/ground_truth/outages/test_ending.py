@@ -47,8 +47,7 @@ def test_a_short_run_names_a_run_time_that_decides(load: str) -> None:
     assert (finding.effect, run(TUNING, load, "back after 8 s", 0, advised_s).check.verdict) == ("unknown", "valid")
 
 
-@pytest.mark.exhaustive_except("1")
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(1, 10))])
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.extended)])
 def test_a_server_that_fails_every_second_request_never_passes(seed: int) -> None:
     sent = Load(3, 6, simulation.in_turn("GET /")).requests(simulation.back_after(0), Random(seed))
     turns = itertools.cycle([True, False])

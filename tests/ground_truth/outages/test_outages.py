@@ -158,7 +158,6 @@ class Caller(User):
 """
 
 
-@pytest.mark.exhaustive_except("*-0")
 @pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(

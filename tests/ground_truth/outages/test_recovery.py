@@ -38,7 +38,6 @@ def run(
     return Outcome(server, check.verdict, check.evidence["results"][0]["measured"], observed, result)
 
 
-@pytest.mark.exhaustive_except("hang from the start", "failures of rare names")
 @pytest.mark.parametrize(
     ("script", "trouble"),
     [
@@ -57,7 +56,6 @@ def test_recovery_is_as_long_as_the_server_misbehaved(tmp_path: Path, script: st
     assert "outage" in dict(found.observed)
 
 
-@pytest.mark.exhaustive_except("stops_in_block-Ours")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("script", "client"),
@@ -74,7 +72,6 @@ def test_recovery_is_unknown_if_the_users_stop_on_an_error(tmp_path: Path, scrip
     assert ("failed requests", "") in found.observed
 
 
-@pytest.mark.exhaustive_except("Requests")
 @extended
 @pytest.mark.parametrize("client", ["Requests", "Fast", "Ours"])
 def test_a_success_without_a_response_shows_no_liveness(tmp_path: Path, client: str) -> None:
@@ -91,7 +88,6 @@ def test_recovery_is_unknown_if_the_script_hides_failures(tmp_path: Path) -> Non
     assert (found.verdict, found.observed) == ("unknown", {("silence", "GET /")}), found.result.output
 
 
-@pytest.mark.exhaustive_except("phases-Requests-8", "waits_between_phases-Fast-8", "streams-Ours-4")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("script", "client", "seconds"),

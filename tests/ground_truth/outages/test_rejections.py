@@ -24,7 +24,6 @@ class Visitor(Base):
 PLAN = '[load]\nlocustfile = "visitor.py"\nusers = 3\nrun_time = "7s"\n[evidence]\nrecovery_within_s = 2\n'
 
 
-@pytest.mark.exhaustive_except("swarmproof.*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("client", "workers", "status", "kind"),

@@ -83,7 +83,6 @@ run_time = "2s"
 """
 
 
-@pytest.mark.exhaustive_except("search0")
 @pytest.mark.extended
 @pytest.mark.parametrize("search", [["explore", "--max-runs=1"], ["capacity", "--threshold=p99 < 5s", "--max-rate=20"]])
 def test_a_search_tries_no_races_and_says_so(tmp_path, search):

@@ -51,7 +51,6 @@ def near(percent):
     return pytest.approx(percent, rel=0.2, abs=0.5)
 
 
-@pytest.mark.exhaustive_except("back", "unreaped child", "generator")
 @pytest.mark.parametrize("case", CASES)
 def test_capacity_names_the_service_that_used_most(results, case):
     summary, contents = results[case].result()
@@ -68,7 +67,6 @@ def test_capacity_names_the_service_that_used_most(results, case):
         assert dict(summary.facts)["busiest"].startswith(name)
 
 
-@pytest.mark.exhaustive_except("back", "unreaped child", "generator")
 @pytest.mark.parametrize("case", CASES)
 def test_the_report_has_the_mean_of_each_service(results, case):
     _, contents = results[case].result()

@@ -54,7 +54,6 @@ class Truth:
         return sum(later) / len(later)
 
 
-@pytest.mark.exhaustive_except("plain", "rare request")
 @pytest.mark.parametrize("case", RECOVERING)
 def test_a_recovery_has_the_time_of_the_log(results, case):
     recovery, stages = results[case].result()
@@ -70,7 +69,6 @@ def test_a_recovery_has_the_time_of_the_log(results, case):
         assert calm_s > truth.end_s - 2
 
 
-@pytest.mark.exhaustive_except("metastable", "relapses")
 @pytest.mark.parametrize("case", BROKEN)
 def test_a_server_that_fails_at_the_end_has_not_recovered(results, case):
     recovery, stages = results[case].result()

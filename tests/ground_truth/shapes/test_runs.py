@@ -39,14 +39,13 @@ def test_a_sample_agrees_with_the_servers_log(tmp_path: Path) -> None:
     compare(SAMPLE, tmp_path)
 
 
-@pytest.mark.exhaustive_except("killed", "endpoint_stays_broken")
 @pytest.mark.extended
 @pytest.mark.parametrize("trouble", Trouble)
 def test_every_shape_and_pace_agrees_with_the_servers_log(tmp_path: Path, trouble: Trouble) -> None:
-    """The paces, clients and faults move on by one shape with each trouble."""
+    """Each trouble gets every second shape. The paces, clients and faults move on by one shape with each trouble."""
     turn, paces = list(Trouble).index(trouble), list(Pace)
     cases = [
         Case(shape, paces[number % len(paces)], trouble, is_planned=number % 2 == 0)
-        for number, shape in enumerate(Shape, turn)
+        for number, shape in enumerate(list(Shape)[turn % 2 :: 2], turn)
     ]
     compare(cases, tmp_path, turn)

@@ -4,7 +4,7 @@ import json
 import os
 import statistics
 import sys
-from itertools import pairwise
+from itertools import cycle, pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -22,7 +22,13 @@ HERE = Path(__file__).parent
 NAME = "GET /chat"
 USERS = 4
 ENDLESS = "events=100000&gap=0.05"
-CLIENTS = [pytest.param(client, marks=extended) for client in ("Ours", "Requests", "Fast")]
+CLIENTS = ("Ours", "Requests", "Fast")
+
+
+def with_clients_in_turn(names: str, rows: list[tuple[Any, ...]]) -> pytest.MarkDecorator:
+    """Parametrize a test so that it has each row and each client at least once."""
+    turns = zip(range(max(len(rows), len(CLIENTS))), cycle(CLIENTS), cycle(rows))
+    return pytest.mark.parametrize(f"client, {names}", [(client, *row) for _, client, row in turns])
 
 
 class Outcome(NamedTuple):
@@ -67,7 +73,6 @@ def limits(figure: str, limit: str) -> dict[str, str]:
     return {f"{figure}{{{kind} {NAME}}}": f"< {limit}" for kind in ("first event", "event gap", "stream")}
 
 
-@pytest.mark.exhaustive_except("Requests-slowly-0", "Fast-events-2")
 @pytest.mark.parametrize(
     ("client", "script", "workers"),
     [
@@ -93,12 +98,9 @@ def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, s
         assert found.limits[f"p50{{{kind} {NAME}}}"]["measured"] == pytest.approx(statistics.median(values), abs=0.08)
 
 
-@pytest.mark.exhaustive_except(
-    "events-*gap=0.05-Ours", "content-*ping-Requests", "events_without_block-*-Fast", "leaves-*-Ours"
-)
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize(
-    ("script", "query"),
+@pytest.mark.extended
+@with_clients_in_turn(
+    "script, query",
     [
         ("events", ENDLESS),
         ("content", ENDLESS),
@@ -119,7 +121,6 @@ def test_healthy_streams_pass(tmp_path: Path, client: str, script: str, query: s
     assert max(USERS, len(found.logged("head")) - USERS) <= found.counts[0] <= len(found.logged("head"))
 
 
-@pytest.mark.exhaustive_except("Ours-events-2", "Fast-content-0")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("client", "script", "workers"),
@@ -140,10 +141,9 @@ def test_a_pause_inside_streams_is_an_outage(tmp_path: Path, client: str, script
     assert found.limits["recovery"]["measured"] == pytest.approx(3, abs=0.7)
 
 
-@pytest.mark.exhaustive_except("*stall-Requests", "*trickle-Ours")
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize(
-    "query", ["events=3&gap=0.05&then=stall", "events=10&gap=0.05&then=stall&every=6", "events=0&then=trickle"]
+@pytest.mark.extended
+@with_clients_in_turn(
+    "query", [("events=0&then=trickle",), ("events=3&gap=0.05&then=stall",), ("events=10&gap=0.05&then=stall&every=6",)]
 )
 def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str, query: str) -> None:
     found = run(tmp_path, client, "events", query, 5)
@@ -151,9 +151,8 @@ def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str
     assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
 
 
-@pytest.mark.exhaustive_except("events-ping-Ours", "*-beat-Fast")
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize(("script", "then"), [("events", "ping"), ("events_without_block", "beat")])
+@pytest.mark.extended
+@with_clients_in_turn("script, then", [("events", "ping"), ("events_without_block", "beat")])
 def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script: str, then: str) -> None:
     gap = f"p95{{event gap {NAME}}}"
     found = run(tmp_path, client, script, f"events=30&gap=0.03&then={then}", 5, thresholds={gap: "< 500ms"})
@@ -162,7 +161,7 @@ def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script:
     assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
 
 
-@pytest.mark.exhaustive_except("Requests")
+@pytest.mark.extended
 @pytest.mark.parametrize("client", CLIENTS)
 def test_heartbeats_hide_no_dead_feed_from_a_script_that_parses_it(tmp_path: Path, client: str) -> None:
     found = run(tmp_path, client, "content", "events=30&gap=0.03&then=ping", 5)
@@ -171,10 +170,9 @@ def test_heartbeats_hide_no_dead_feed_from_a_script_that_parses_it(tmp_path: Pat
     assert found.store.metrics.get(f"event gap {NAME}") is None
 
 
-@pytest.mark.exhaustive_except("*-2.5-Ours", "events-*-Requests")
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize(
-    ("script", "query", "waited_s"),
+@pytest.mark.extended
+@with_clients_in_turn(
+    "script, query, waited_s",
     [
         ("until_a_deadline", "events=30&gap=0.03&then=beat&every=4", 2.5),
         ("until_a_deadline", "events=0&then=beat", None),
@@ -192,9 +190,8 @@ def test_a_wait_that_no_event_ends_counts(
     assert found.store.evidence.streams.missing.get(f"{kind} {NAME}") or waited_s
 
 
-@pytest.mark.exhaustive_except("events-Ours", "events_without_block-Requests")
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize("script", ["events", "events_without_block"])
+@pytest.mark.extended
+@with_clients_in_turn("script", [("events",), ("events_without_block",)])
 def test_a_body_that_ends_inside_a_line_fails(tmp_path: Path, client: str, script: str) -> None:
     found = run(tmp_path, client, script, "events=3&gap=0.03&then=half&every=2", 3)
     assert 0 < len(found.logged("half")) - USERS <= found.counts[1] <= len(found.logged("half")), found.result.output
@@ -219,7 +216,7 @@ def test_a_group_includes_a_stream_that_arrives_during_a_wait_for_a_due_time(tmp
     assert found.limits[left]["measured"] == pytest.approx(took_s, abs=0.3), found.result.output
 
 
-@pytest.mark.exhaustive_except("Fast")
+@pytest.mark.extended
 @pytest.mark.parametrize("client", CLIENTS)
 def test_requests_that_get_no_head_leave_limits_undecided(tmp_path: Path, client: str) -> None:
     query = "events=3&gap=0.02&then=mute&every=4"
@@ -229,10 +226,8 @@ def test_requests_that_get_no_head_leave_limits_undecided(tmp_path: Path, client
     assert holds == {"first event": None, "event gap": True, "stream": None}
 
 
-@pytest.mark.exhaustive_except("kill-events-Ours", "rolling-restart-content-Fast")
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize("script", ["events", "content"])
-@pytest.mark.parametrize("kind", ["kill", "rolling-restart"])
+@pytest.mark.extended
+@with_clients_in_turn("script, kind", [("events", "kill"), ("content", "kill"), ("content", "rolling-restart")])
 def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, script: str, kind: str) -> None:
     fault = {"kind": kind, "target": "app", "at": 2} | ({"restart_after": 1} if kind == "kill" else {})
     found = run(tmp_path, client, script, ENDLESS, 7, fault=[fault], thresholds={"recovery": "< 5s"})
@@ -243,7 +238,7 @@ def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, s
     assert found.limits["recovery"]["measured"] >= (kind == "kill")
 
 
-@pytest.mark.exhaustive_except("Ours")
+@pytest.mark.extended
 @pytest.mark.parametrize("client", CLIENTS)
 def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None:
     fault = {"kind": "rolling-restart", "target": "app", "at": 2}
@@ -253,7 +248,7 @@ def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None
     assert len(found.logged("end")) <= found.counts[0] <= len(found.logged("head"))
 
 
-@pytest.mark.exhaustive_except("Ours")
+@pytest.mark.extended
 @pytest.mark.parametrize("client", CLIENTS)
 def test_cut_streams_fail_and_leave_limits_undecided(tmp_path: Path, client: str) -> None:
     query = "events=3&gap=0.1&then=cut&every=2"
@@ -263,7 +258,7 @@ def test_cut_streams_fail_and_leave_limits_undecided(tmp_path: Path, client: str
     assert holds == {"first event": True, "event gap": None, "stream": None}
 
 
-@pytest.mark.exhaustive_except("Fast")
+@pytest.mark.extended
 @pytest.mark.parametrize("client", CLIENTS)
 def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) -> None:
     found = run(tmp_path, client, "whole", ENDLESS, 4)
@@ -271,9 +266,9 @@ def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) ->
     assert found.store.evidence.observed["unfinished body", NAME][1].total() == len(found.logged("head")) == USERS
 
 
-@pytest.mark.exhaustive_except("refuse-Fast", "cut-Requests")
-@pytest.mark.parametrize("client", CLIENTS)
-@pytest.mark.parametrize("then", ["refuse", "cut"])
+@pytest.mark.further
+@pytest.mark.extended_except("Ours-cut")
+@with_clients_in_turn("then", [("cut",), ("refuse",)])
 def test_a_failed_stream_is_no_exception_of_the_script(tmp_path: Path, client: str, then: str) -> None:
     query, thresholds = f"events=2&gap=0.02&then={then}&every=4", {"fail_ratio": "< 40%", "fail_ratio{/chat}": "< 9%"}
     found = run(tmp_path, client, "in_every_way", query, 3, thresholds=thresholds)
@@ -282,7 +277,7 @@ def test_a_failed_stream_is_no_exception_of_the_script(tmp_path: Path, client: s
     assert len(found.logged(then)) - USERS <= found.counts[1] <= len(found.logged(then))
 
 
-@pytest.mark.exhaustive_except("Requests")
+@pytest.mark.extended
 @pytest.mark.parametrize("client", CLIENTS)
 def test_an_exception_in_a_block_fails_its_request(tmp_path: Path, client: str) -> None:
     query = "events=2&gap=0.02&then=beat&every=5"

@@ -12,7 +12,6 @@ WORKER = ("--processes", "1")
 FAILED, UNFINISHED = ("failed assert", "invalid"), ("unfinished check", "unknown")
 
 
-@pytest.mark.exhaustive_except("*-options[0-3]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("case", "options", "expected", "code"),

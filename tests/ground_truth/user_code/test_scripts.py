@@ -185,7 +185,6 @@ def test_a_close_before_the_request_differs_from_one_after_it(was_read: bool) ->
         assert was_closed_while_idle(client, 5 * 10**9, is_reset=False) != was_read
 
 
-@pytest.mark.exhaustive_except("quit-*", "ctrl-c-*", "shape-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("case", "seconds", "expected"),
@@ -239,7 +238,6 @@ def test_a_user_that_waits_in_an_unknown_client_is_noted(run: Runs) -> None:
     assert run.log["/", "read"] == ROUNDS
 
 
-@pytest.mark.exhaustive_except("envelope-False", "f00d-True")
 @pytest.mark.extended
 @pytest.mark.parametrize("engine", [False, pytest.param(True, marks=extended)])
 @pytest.mark.parametrize("scenario", ["envelope", "f00d"])

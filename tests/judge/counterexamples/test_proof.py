@@ -74,7 +74,6 @@ def test_counterexamples_of_arbitrary_histories_prove_it(history: list[Operation
     assert_proven(history)
 
 
-@pytest.mark.exhaustive_except("0")
 @pytest.mark.extended
 @pytest.mark.parametrize("seed", range(3))
 def test_of_a_long_history_few_operations_remain(seed: int) -> None:

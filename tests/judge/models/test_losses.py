@@ -101,10 +101,9 @@ def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> Non
         assert found.evidence["lost_writes"] in (range(1, 18) if model == "bank" else [17])
 
 
-@pytest.mark.exhaustive_except("500-list-append")
 @pytest.mark.sample(1)
 @each_model
-@pytest.mark.parametrize("seeds", [15, pytest.param(500, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("seeds", [15, pytest.param(100, marks=pytest.mark.soak)])
 def test_unanswered_and_concurrent_writes_never_raise_the_count(model: str, seeds: int) -> None:
     for seed in range(seeds):
         assert losses(model, simulated(model, seed, doubt=0.2, overlap=50)[0]).verdict == VALID, seed

@@ -1,6 +1,6 @@
 """In engine mode each misdeed of an envelope server, alone, is counted as often, and named, as by scripted users.
 
-The other servers' misdeeds are in tests/users/dishonest, for both kinds of users.
+tests/users/dishonest has all of them in one run, and the other servers' misdeeds, for both kinds of users.
 """
 
 from pathlib import Path
@@ -22,9 +22,7 @@ def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int
     return run_locust("envelope", directory, *command, seconds=30, until=until, requests=requests)
 
 
-@pytest.mark.exhaustive_except("flip*-8", "drop*-8", "send a reply*-8")
 @pytest.mark.extended
-@pytest.mark.parametrize("depth", [1, 8])
 @pytest.mark.parametrize(
     ("misdeed", "recorded", "failure"),
     [
@@ -43,20 +41,20 @@ def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int
     ],
 )
 def test_every_misdeed_of_an_envelope_server_is_counted_under_its_name(
-    tmp_path: Path, misdeed: str, recorded: list[str], failure: list[str], depth: int
+    tmp_path: Path, misdeed: str, recorded: list[str], failure: list[str]
 ) -> None:
     with EnvelopeServer((misdeed,), quota=QUOTA) as server:
         # A duplicate is no request's failure; what is missing is a violation only in the end.
         at_once = QUOTA * sum(kind != violations.MISSING for kind in recorded)
         failing = 0 if misdeed == envelope_server.TWICE else QUOTA
-        result = run(server, tmp_path, "--exact-echo", "--depth", str(depth), until=(at_once, failing))
+        result = run(server, tmp_path, "--exact-echo", "--depth", "8", until=(at_once, failing))
     assert server.planted == {misdeed: QUOTA}, "the run was too short to plant all"
     assert result.violations == dict.fromkeys(recorded, QUOTA)
     assert result.errors == dict.fromkeys(failure, QUOTA)
     assert result.exit_code == 1
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_broken_streams_are_told_apart_and_the_users_reconnect(tmp_path: Path) -> None:
     kinds = (envelope_server.CLOSE_MID_FRAME, envelope_server.OVERSIZE, envelope_server.STUTTER)
     with EnvelopeServer(kinds, quota=QUOTA) as server:

@@ -14,7 +14,6 @@ SCENARIO = str(Path(__file__).with_name("hub_scenario.py"))
 WORST_MS = 1_000.0
 
 
-@pytest.mark.exhaustive_except("options0")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "options", [("--depth", "64"), ("--payload-bytes", "100000", "--depth", "8"), ("--hub-readiness", "--depth", "4")]

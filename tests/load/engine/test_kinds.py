@@ -250,7 +250,6 @@ MATCHED_BY_ID = {name: kind for name, kind in KINDS.items() if name != "F00D, ra
 MATCHED_BY_ID["echo calls"] = Kind(EchoCallsUser, "ws", {}, Calls)
 
 
-@pytest.mark.exhaustive_except("F00D, framed", "calls")
 @pytest.mark.extended
 @pytest.mark.parametrize("kind", MATCHED_BY_ID.values(), ids=list(MATCHED_BY_ID))
 def test_who_answers_in_another_order_is_never_made_to_wait(kind: Kind) -> None:

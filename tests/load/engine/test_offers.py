@@ -10,7 +10,6 @@ from tests.support.processes import ROOT
 DEADLINE_S = 60
 
 
-@pytest.mark.exhaustive_except("raft_kv-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("scenario", "host", "why"),

@@ -40,7 +40,6 @@ def at_least(store: LatencyStore, kind: str, seconds: float) -> int:
     return slow
 
 
-@pytest.mark.exhaustive_except("4")
 @pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 4])
 def test_arrivals_during_a_freeze_wait_and_are_all_served(tmp_path: Path, depth: int) -> None:

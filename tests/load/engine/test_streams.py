@@ -78,7 +78,6 @@ class BusyServer(EnvelopeServer):
             super()._answer(peer, message, kind, following)
 
 
-@pytest.mark.exhaustive_except("*-16")
 @pytest.mark.extended_except("ReorderingServer-16")
 @pytest.mark.parametrize("depth", [1, 16])
 @pytest.mark.parametrize("server_class", [PieceServer, ReorderingServer, BusyServer])

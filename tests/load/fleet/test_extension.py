@@ -118,10 +118,8 @@ def test_a_failed_check_makes_locusts_exit_code_non_zero(tmp_path: Path) -> None
     assert "reply   payload mismatch: " in output
 
 
-@pytest.mark.further
-@pytest.mark.parametrize(
-    "shared_disk", [pytest.param(True, marks=pytest.mark.extended), False], ids=["one-machine", "no-shared-disk"]
-)
+@pytest.mark.extended
+@pytest.mark.parametrize("shared_disk", [True, False], ids=["one-machine", "no-shared-disk"])
 def test_master_and_workers_leave_one_complete_run_directory(tmp_path: Path, shared_disk: bool) -> None:
     port = str(free_port())
     master_folder, worker_folder = tmp_path / "master", tmp_path / "workers"
@@ -178,7 +176,6 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
     assert "is lost" in output
 
 
-@pytest.mark.exhaustive_except("15")
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_run_that_is_interrupted_is_complete_up_to_there(tmp_path: Path, number: signal.Signals) -> None:

@@ -192,8 +192,8 @@ def test_a_worker_that_hangs_is_counted_as_lost(tmp_path: Path) -> None:
         master.wait(60)
 
 
-@pytest.mark.further
-@pytest.mark.parametrize("base", [pytest.param("", marks=pytest.mark.extended), "/load"])
+@pytest.mark.extended
+@pytest.mark.parametrize("base", ["", "/load"])
 def test_the_web_ui_has_the_metrics_at_its_own_path(tmp_path: Path, base: str) -> None:
     port = free_port()
     options = ["--web-host", "127.0.0.1", "--web-port", str(port), *(["--web-base-path", base] if base else [])]

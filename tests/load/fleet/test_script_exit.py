@@ -62,7 +62,6 @@ def at_every_end(action):
     return "".join(listener(event, action) for event in ("test_stopping", "test_stop", "quitting", "quit"))
 
 
-@pytest.mark.exhaustive_except("exit", "os-exit-worker", "healthy", "own-code")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("listeners", "holds", "code", "has_worker"),

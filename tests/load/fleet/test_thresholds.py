@@ -101,7 +101,6 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
     assert "threshold  MISSED  rate during faults is " in output
 
 
-@pytest.mark.exhaustive_except("arguments4-*")
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "sentence"),

@@ -122,7 +122,6 @@ def test_the_tests_and_their_children_import_the_installed_wheel() -> None:
     assert Path(swarmproof.__file__).is_relative_to(sys.prefix)
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 def test_csv_html_and_log_files_hold_the_whole_run(runner: Runner) -> None:
     files = ("--csv", "out/x", "--csv-full-history", "--html", "out/x.html", "--logfile", "x.log", "-L", "DEBUG")
@@ -144,7 +143,6 @@ def test_csv_html_and_log_files_hold_the_whole_run(runner: Runner) -> None:
     assert "/DEBUG/locust" in (runner.folder / "x.log").read_text()
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 def test_json_and_tags(runner: Runner) -> None:
     if runner.is_plain:
@@ -156,7 +154,6 @@ def test_json_and_tags(runner: Runner) -> None:
         assert runner.received == []
 
 
-@pytest.mark.exhaustive_except("locust")
 @pytest.mark.extended
 def test_json_file_excluded_tags_and_only_summary(runner: Runner) -> None:
     options = ("--json-file", "x", "--exclude-tags", "missing", "--only-summary")
@@ -166,7 +163,6 @@ def test_json_file_excluded_tags_and_only_summary(runner: Runner) -> None:
     assert (out + err).count("# fails") <= 1
 
 
-@pytest.mark.exhaustive_except("swarmproof-*")
 @pytest.mark.extended
 @pytest.mark.parametrize("timeout", ["0", "10"])
 def test_stop_timeout_lets_a_task_finish(runner: Runner, timeout: str) -> None:
@@ -175,7 +171,6 @@ def test_stop_timeout_lets_a_task_finish(runner: Runner, timeout: str) -> None:
     assert runner.recorded().get("/last", 0) == runner.truth()["/last"] == (timeout != "0")
 
 
-@pytest.mark.exhaustive_except("locust")
 @pytest.mark.extended
 def test_processes(runner: Runner) -> None:
     address = ("--master-bind-host", "127.0.0.1", "--master-bind-port", str(port := free_ports(1)[0]))
@@ -185,7 +180,6 @@ def test_processes(runner: Runner) -> None:
     assert len(list(runner.folder.glob("runs/latest/latency/worker*"))) == 2
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 def test_a_master_and_a_worker(runner: Runner) -> None:
     port = str(free_ports(1)[0])
@@ -197,7 +191,6 @@ def test_a_master_and_a_worker(runner: Runner) -> None:
     assert runner.counts("x") == runner.recorded() == runner.truth()
 
 
-@pytest.mark.exhaustive_except("locust")
 @pytest.mark.extended
 def test_autostart_and_autoquit(runner: Runner) -> None:
     web = ("--autostart", "--autoquit", "1", "--web-host", "127.0.0.1", "--web-port", str(free_ports(1)[0]))
@@ -205,7 +198,6 @@ def test_autostart_and_autoquit(runner: Runner) -> None:
     assert runner.counts("x") == runner.recorded() == runner.truth()
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 def test_reset_stats_leaves_out_the_ramp_up(runner: Runner) -> None:
     ramp = ("-u", "2", "-r", "1", "-t", "4s", "--stop-timeout", "10")
@@ -214,7 +206,6 @@ def test_reset_stats_leaves_out_the_ramp_up(runner: Runner) -> None:
         assert 0 < counts["=good"] < runner.truth()["=good"]
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 def test_a_configuration_file(runner: Runner) -> None:
     settings = "headless = true\nusers = 2\nrun-time = 3s\nstop-timeout = 10\ntags = [good]\ncsv = x\n"

@@ -128,7 +128,6 @@ def start_of_whole_load(folder: Path, run: RunDirectory, run_time_s: float = RUN
     return load.start_ns
 
 
-@pytest.mark.exhaustive_except("headless", "autostart", "shape workers")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "mode",

@@ -160,7 +160,6 @@ def await_(condition: Callable[[], Any]) -> None:
             gevent.sleep(0.0005)
 
 
-@pytest.mark.exhaustive_except("envelope", "calls")
 @pytest.mark.extended
 @pytest.mark.parametrize("kind", ENGINE_KINDS.values(), ids=list(ENGINE_KINDS))
 def test_so_does_the_engine_where_load_has_a_pace(kind: Kind) -> None:
@@ -195,7 +194,6 @@ def test_else_the_engine_takes_the_time_itself(think_s: float, receive_times: st
     assert longest_ms(kind, think_s, receive_times) / 1e3 > HALFWAY_S
 
 
-@pytest.mark.exhaustive_except("F00D, framed", "texts")
 @pytest.mark.extended
 @pytest.mark.parametrize("kind", ENGINE_KINDS.values(), ids=list(ENGINE_KINDS))
 def test_at_full_throttle_it_asks_the_kernel_if_told_to(kind: Kind) -> None:

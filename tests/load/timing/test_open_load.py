@@ -65,7 +65,6 @@ def assert_everything_is_accounted_for(result: LocustRun, at_least_s: float) -> 
     assert "DROPPED" not in result.log
 
 
-@pytest.mark.exhaustive_except("options3")
 @pytest.mark.extended_except("options0")
 @pytest.mark.parametrize(
     "options",
@@ -83,7 +82,6 @@ def test_a_rate_is_kept_and_every_arrival_is_one_request(
     assert_everything_is_accounted_for(result, 1 if "--processes" in options else 3.5)
 
 
-@pytest.mark.exhaustive_except("websocket_rpc", "raft")
 @pytest.mark.extended
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_every_protocol_keeps_the_rate(tmp_path: Path, name: str) -> None:
@@ -109,7 +107,7 @@ def test_a_slow_server_is_measured_from_when_requests_were_due(tmp_path: Path) -
     assert response.max_us > service.p50_us + 1_000_000
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_what_no_user_can_issue_in_time_is_dropped_counted_and_told(tmp_path: Path) -> None:
     with SlowServer() as server:
         host = f"tcp://127.0.0.1:{server.port}"

@@ -165,7 +165,6 @@ def waiting(seconds: float) -> None:
     gevent.event.Event().wait(seconds)
 
 
-@pytest.mark.exhaustive_except("10-sleeping", "100-waiting")
 @pytest.mark.extended
 @pytest.mark.parametrize("pause", [sleeping, waiting])
 @pytest.mark.parametrize("pause_ms", [10, 40, 100])

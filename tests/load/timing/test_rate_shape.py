@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
-from tests.load.timing.test_open_load import ended, free_port, load_of
+from tests.load.timing.test_open_load import SlowServer, ended, free_port, load_of
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import Process, ServerProcess, wait_until
 
@@ -27,8 +27,8 @@ def envelope() -> Iterator[str]:
         yield f"tcp://127.0.0.1:{server.port}"
 
 
-@pytest.mark.exhaustive_except("workers", "engine")
-@pytest.mark.extended
+@pytest.mark.further
+@pytest.mark.extended_except("alone")
 @pytest.mark.parametrize("options", [(), ("--processes", "2"), ("--engine",)], ids=["alone", "workers", "engine"])
 def test_a_shape_offers_the_area_under_its_stages_and_ends_the_run(
     tmp_path: Path, envelope: str, options: tuple[str, ...]
@@ -95,3 +95,13 @@ def finished(root: Path) -> list[RunDirectory]:
     """The runs that have been written to their end."""
     runs = [RunDirectory(entry) for entry in root.iterdir() if entry.is_dir() and not entry.is_symlink()]
     return [run for run in runs if "end_ns" in (run.read_json("run.json") or {}).get("load", {})]
+
+
+@pytest.mark.further
+def test_a_shape_that_the_server_cannot_follow_is_unknown(tmp_path: Path) -> None:
+    with SlowServer() as server:
+        options = ("--host", f"tcp://127.0.0.1:{server.port}", "--max-lateness", "0.1")
+        result = run_locust(str(SCENARIO), tmp_path, *options, seconds=60)
+    load = load_of(result.run)
+    assert load["dropped"] == WHOLE - load["issued"] - load["unissued"] > 0
+    assert result.run.read_json("verdict.json")["verdict"] == "unknown", result.log

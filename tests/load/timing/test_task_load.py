@@ -54,7 +54,6 @@ def percentile_s(result: LocustRun, name: str, percent: float, kind: str = RESPO
     return LatencyStore.load(result.run).histogram(f"GET {name}", kind).percentiles_us((percent,))[0] / 1e6
 
 
-@pytest.mark.exhaustive_except("workers")
 @pytest.mark.further
 @pytest.mark.extended_except("stock")
 @pytest.mark.parametrize(
@@ -74,7 +73,6 @@ def test_tasks_start_evenly_at_the_rate(server: Server, options: tuple[str, ...]
     assert (load["rate_counts"], load["tasks_without_request"]) == ("tasks", 0)
 
 
-@pytest.mark.exhaustive_except("workers", "ours")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
@@ -102,7 +100,6 @@ def test_a_freeze_is_in_the_response_times_of_first_requests(
     assert row["total_response_time"] / row["num_requests"] > 500
 
 
-@pytest.mark.exhaustive_except("workers")
 @pytest.mark.extended
 @pytest.mark.parametrize("options", [(), WORKERS], ids=["alone", "workers"])
 def test_too_few_users_drop_starts(server: Server, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...]) -> None:
@@ -135,7 +132,6 @@ def test_a_slow_class_keeps_its_share_and_is_late(server: Server) -> None:
     assert load_of(result.run)["unscheduled_classes"] == ["Exempt"]
 
 
-@pytest.mark.exhaustive_except("options[025]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "query"),
@@ -198,7 +194,6 @@ class Visitor(HttpUser):
 """
 
 
-@pytest.mark.exhaustive_except("locust *")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "user", ["locust import HttpUser,", "swarmproof import FastHttpUser as HttpUser\nfrom locust import"]

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, lowest_equivalent_us
 from swarmproof.records.measurements.hlog import new_hdr_histogram, tag_of, to_hdr, write_hlog
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyRecorder, LatencyStore
+from tests.support.components import missing
 
 S = 1_000_000_000
 US = 1_000
@@ -90,10 +91,11 @@ def test_the_log_has_one_line_for_each_second_operation_and_kind(store: LatencyS
     assert [path.name for path in log.parent.iterdir()] == [log.name], "nothing unfinished is left"
 
 
+@pytest.mark.stores  # that job installs Java
 def test_the_java_log_processor_says_the_same_percentiles(store: LatencyStore, log: Path) -> None:
     jar = next((path for path in JARS if path.exists()), None)
     if jar is None or shutil.which("java") is None:
-        pytest.skip("needs java and HdrHistogram.jar; apt-get install default-jre-headless libhdrhistogram-java")
+        missing("needs java and HdrHistogram.jar; apt-get install default-jre-headless libhdrhistogram-java")
     command = ["java", "-cp", str(jar), "org.HdrHistogram.HistogramLogProcessor", "-i", str(log)]
     done = subprocess.run(
         [*command, "-tag", "kv_append", "-outputValueUnitRatio", "1"],

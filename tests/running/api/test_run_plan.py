@@ -106,7 +106,7 @@ def test_nothing_outlives_the_caller(tmp_path, number) -> None:
     assert not [path for path in tmp_path.rglob("*") if path.is_socket()]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_timeout_stops_the_run(tmp_path) -> None:
     mark = secrets.token_hex(8)
     with pytest.raises(RunTimeout):
@@ -129,7 +129,6 @@ def test_a_service_that_does_not_start_is_a_run_error(tmp_path, capsys) -> None:
     assert "broken start" in capsys.readouterr().out
 
 
-@pytest.mark.exhaustive_except("*-overrides[025]-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("plan", "overrides", "named"),

@@ -112,7 +112,7 @@ def test_workers_get_a_scripts_options_that_have_the_names_of_ours(tmp_path: Pat
     assert [log for log in last_run(tmp_path).nodes_dir.glob("*/log") if "Traceback" in log.read_text()] == []
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_typo_is_refused_before_anything_starts(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "--dpeth", "4", directory=tmp_path)
     assert done.returncode == 3

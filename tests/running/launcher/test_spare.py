@@ -33,6 +33,6 @@ def test_the_spare_is_used_unless_the_plan_sets_variables(tmp_path: Path, keys: 
     assert f"spare {is_used} stdin b''" in swarmproof("run", "plan.toml", directory=tmp_path).stdout
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_refused_plan_leaves_no_spare(tmp_path: Path) -> None:
     assert swarmproof("run", "missing.toml", directory=tmp_path).returncode == 3

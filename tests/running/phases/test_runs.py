@@ -33,9 +33,7 @@ def has_ended_early(run):
     return EARLY_END in {found["kind"] for found in run.read_json("verdict.json")["observations"]}
 
 
-@pytest.mark.exhaustive_except("rate")
-@pytest.mark.further
-@pytest.mark.extended_except("alone")
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"rate": 30}], ids=["alone", "workers", "rate"])
 def test_a_load_ends_by_itself_after_all_five_phases(tmp_path, options):
     files = f'options = {{ html = "{tmp_path}/own.html", csv = "{tmp_path}/own" }}\n'
@@ -55,7 +53,6 @@ def test_a_load_ends_by_itself_after_all_five_phases(tmp_path, options):
     assert (tmp_path / "own.html").is_file()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(("limit", "is_healed"), [("", True), ('ready_within = "30s"\n', False)])
 def test_a_restart_may_outlast_only_the_default_limit_of_a_start(tmp_path, limit, is_healed):
@@ -77,7 +74,6 @@ def test_a_server_that_fails_after_its_first_recovery_is_invalid(tmp_path):
     assert result.checks["liveness"].verdict == "invalid", result.output
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize("fault", ["pause envelope after 900 operations for 0.3s", "link envelope latency=2ms @3s"])
 def test_the_engine_ends_after_a_triggered_fault_and_under_one_that_stays(tmp_path, fault):
@@ -120,7 +116,6 @@ def test_each_test_in_the_web_ui_ends_by_itself(tmp_path):
         assert code_of_run(command.wait(60), latest(tmp_path).path) == 0
 
 
-@pytest.mark.exhaustive_except("*workers*")
 @pytest.mark.extended
 @pytest.mark.parametrize("words", [(), ("-t", "60s"), ("--workers", "2")], ids=str)
 def test_stages_begin_after_the_logins_and_end_the_load(tmp_path, words):

@@ -38,7 +38,6 @@ def test_a_plan_file_and_a_reference_keep_the_server():
     assert BasePlan.open("envelope", Overrides(host="{envelope.url}")).plan.target
 
 
-@pytest.mark.exhaustive_except("options0")
 @pytest.mark.extended
 @pytest.mark.parametrize("options", [(), ("--workers", "2"), ("--performance-report", "copy.json")])
 def test_f00d_loads_the_given_server_and_prints_its_report(tmp_path, options):

@@ -36,7 +36,7 @@ def test_users_depend_on_a_victim_only_if_they_ignored_its_peers(used, peer, dep
     assert bool(faults_without_failover(case)) == depends
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")
 def test_http_users_of_one_node_are_advised_to_use_all(tmp_path):
     cluster = target("db", nodes=2, leader=False)

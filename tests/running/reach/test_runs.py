@@ -147,7 +147,6 @@ def test_a_load_on_the_real_server_says_nothing_about_the_target(tmp_path: Path,
     assert judge(record.parent, write=False).verdict == "valid"
 
 
-@pytest.mark.exhaustive_except("--reset")
 @pytest.mark.extended
 @pytest.mark.parametrize("how", ["--reset", pytest.param("--keep-alive", marks=extended)])
 def test_the_load_is_followed_through_services(tmp_path: Path, outside: Outside, how: str) -> None:
@@ -162,7 +161,6 @@ def test_the_load_is_followed_through_services(tmp_path: Path, outside: Outside,
     assert [any(word in one for one in verdict.not_checked) for word in ("spare", f":{real}")] == [True, True]
 
 
-@pytest.mark.exhaustive_except("--keep-alive")
 @pytest.mark.extended
 @pytest.mark.parametrize("how", ["--reset", pytest.param("--keep-alive", marks=extended)])
 def test_a_proxy_in_front_of_the_real_server_does_not_load_the_target(
@@ -173,7 +171,6 @@ def test_a_proxy_in_front_of_the_real_server_does_not_load_the_target(
     assert_missed(tmp_path, verdict, "app")
 
 
-@pytest.mark.exhaustive_except("swarmproof.*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "base",
@@ -201,7 +198,6 @@ def test_writes_beside_the_target_are_not_valid_but_a_login_there_is(tmp_path: P
     assert_reached(tmp_path, run(tmp_path, [target("app")], task=task, before=LEDGER.format(""), real=real), "app")
 
 
-@pytest.mark.exhaustive_except("--reset")
 @extended
 @pytest.mark.parametrize("how", ["--reset", "--keep-alive"])
 def test_a_gateway_outside_the_plan_may_carry_the_load(tmp_path: Path, outside: Outside, how: str) -> None:
@@ -211,10 +207,8 @@ def test_a_gateway_outside_the_plan_may_carry_the_load(tmp_path: Path, outside: 
     assert_reached(tmp_path, verdict, "app")
 
 
-@pytest.mark.exhaustive_except("0---reset")
 @extended
-@pytest.mark.parametrize("how", ["--reset", "--keep-alive"])
-@pytest.mark.parametrize("workers", [0, 2])
+@pytest.mark.parametrize(("workers", "how"), [(0, "--reset"), (2, "--keep-alive")])
 def test_idle_traffic_is_not_load(tmp_path: Path, outside: Outside, how: str, workers: int) -> None:
     targets = [target("front", how, "--ping", "{app.port}"), target("app", how, before="true")]
     verdict = run(tmp_path, targets, kill("app"), host=f"http://localhost:{outside()}", workers=workers)
@@ -230,7 +224,6 @@ def test_a_client_outside_python_is_seen(tmp_path: Path, outside: Outside, is_ai
     (assert_reached if is_aimed else assert_missed)(tmp_path, verdict, "app")
 
 
-@pytest.mark.exhaustive
 @extended
 @pytest.mark.parametrize(
     ("options", "task"),

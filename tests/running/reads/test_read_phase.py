@@ -99,7 +99,6 @@ def test_a_new_process_reads_the_stores_of_a_killed_locust(tmp_path: Path) -> No
     assert found["nodes"]["n1"] == found["keys"] > 0
 
 
-@pytest.mark.exhaustive_except("closed")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("addition", "workers"), [(CLOSES_ITS_POOL, "0"), (NO_POOL_IN_THE_MASTER, "1")], ids=["closed", "master"]

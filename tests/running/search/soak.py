@@ -1,4 +1,4 @@
-"""What `explore` and `shrink` must achieve on real systems. It takes hours: `make soak-search`.
+"""What `explore` and `shrink` must achieve on real systems. It takes hours: `make soak TRIAL=search`.
 
     python -m tests.running.search.soak [--out DIR] [explore] [shrink] [healthy] [--only NAME,...]
 

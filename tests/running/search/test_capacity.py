@@ -65,7 +65,6 @@ def test_max_rate_is_never_exceeded_and_gives_a_lower_bound(tmp_path):
     assert_found(result, 20)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained(tmp_path):
     write_locustfile(tmp_path)
@@ -86,7 +85,6 @@ def test_a_stock_locustfile_is_searched_by_users(tmp_path):
     assert 15 <= result["capacity_users"] <= 30  # each user adds 20 ms
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_stock_locustfile_is_searched_by_a_rate_of_tasks(tmp_path):
     write_locustfile(tmp_path, "locust")
@@ -99,7 +97,6 @@ def test_a_stock_locustfile_is_searched_by_a_rate_of_tasks(tmp_path):
     assert result["requests_per_s"] == pytest.approx(2 * result["capacity_per_s"], rel=0.05)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_server_that_collapses_does_not_recover(tmp_path):
     write_locustfile(tmp_path)
@@ -119,7 +116,6 @@ def test_a_slow_generator_is_not_taken_for_the_servers_limit(tmp_path):
     assert (result["at_least"], result["generator_saturated"], result["first_broken"]) == (True, True, None)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_fault_is_active_during_every_step(tmp_path):
     words = ("--fault", "kill follower", "--max-rate", "80")
@@ -131,7 +127,6 @@ def test_a_fault_is_active_during_every_step(tmp_path):
         assert fault["effect_ns"] < load["end_ns"] - 5e9 < load["end_ns"] < fault["healed_ns"]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_task_that_sleeps_gets_more_users(tmp_path):
     write_locustfile(tmp_path)
@@ -143,7 +138,7 @@ def test_a_task_that_sleeps_gets_more_users(tmp_path):
     assert result["steps"][-1]["users"] > 0.5 * result["capacity_per_s"]
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_server_that_is_too_slow_for_any_load_has_no_capacity(tmp_path):
     write_locustfile(tmp_path, "locust")
     result = on_running_server(tmp_path, 1.5, "queue")

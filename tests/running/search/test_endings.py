@@ -43,7 +43,6 @@ def summary_in(folder):
     return json.loads(next(folder.glob("runs/*/summary.json")).read_text())
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "words",
@@ -80,7 +79,6 @@ def in_the_second_run(script):
 UNWRITABLE_REPORT = in_the_second_run("mkdir {data}/../../../report.html")
 
 
-@pytest.mark.exhaustive_except("no start")
 @pytest.mark.extended
 @pytest.mark.parametrize("script", [UNWRITABLE_REPORT, in_the_second_run("exit 1")], ids=["unwritable", "no start"])
 def test_a_harness_error_stops_repeat_and_is_no_sample(tmp_path, script):
@@ -98,7 +96,6 @@ def test_a_harness_error_stops_repeat_and_is_no_sample(tmp_path, script):
         assert listed in (tmp_path / result["directory"] / "summary.md").read_text()
 
 
-@pytest.mark.exhaustive_except("capacity")
 @pytest.mark.extended
 @pytest.mark.parametrize("words", [("explore",), ("capacity", "--threshold", "p99 < 1s")], ids=lambda words: words[0])
 def test_a_harness_error_stops_a_search(tmp_path, words):
@@ -107,7 +104,6 @@ def test_a_harness_error_stops_a_search(tmp_path, words):
     assert len(result.get("rows") or result["steps"]) == 1
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_crash_of_the_service_is_a_sample(tmp_path):
     script = "(until test -s {data}/orders; do sleep 0.1; done; kill -9 $$) & true"
@@ -116,7 +112,6 @@ def test_a_crash_of_the_service_is_a_sample(tmp_path):
     assert (done.returncode, result["ending"], result["completed"]) == (3, "finished", 2)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_explore_goes_on_if_the_service_does_not_start_for_one_fault(tmp_path):
     result = command(tmp_path, "explore", plan_with(tmp_path, in_the_second_run("exit 1")), "--max-runs", "3")

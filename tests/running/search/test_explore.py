@@ -71,7 +71,6 @@ def test_repeat_varies_the_seed_and_counts_each_verdict(tmp_path):
     assert (tmp_path / "own_stats.csv").is_file()
 
 
-@pytest.mark.exhaustive_except("SIGINT", "SIGKILL")
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], ids=lambda one: one.name)
 def test_finished_runs_are_kept_and_nothing_is_left_running(tmp_path, number):
@@ -98,9 +97,7 @@ def test_a_script_keeps_its_own_option_called_repeat(tmp_path):
     assert swarmproof("run", plan, "--repeat", "often", "--dry-run", directory=tmp_path).returncode == 0
 
 
-@pytest.mark.exhaustive_except("*--kind*", "run envelope --for*", "*--threshold rat*")
-@pytest.mark.further
-@pytest.mark.extended_except("explore app/locustfile.py", "shrink app", "capacity app/plan.toml")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "words",
     [
@@ -128,7 +125,6 @@ def test_bad_input_gets_one_message_and_starts_nothing(tmp_path, words):
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_slow_restart_is_decided_in_its_first_run(tmp_path):
     plan = write_plan(tmp_path, "safe")

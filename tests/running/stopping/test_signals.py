@@ -56,7 +56,7 @@ def test_a_terminated_run_can_be_checked(tmp_path: Path, number: signal.Signals)
     assert [check.name for check in judge(run).checks if check.verdict in ("unknown", "invalid")] == ["records"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_nohup_protects_a_run_and_its_generators(tmp_path: Path) -> None:
     with start(tmp_path, signal.SIG_IGN, "-t", "6s", "--workers", "1") as command:
         command.read_until(" users ")

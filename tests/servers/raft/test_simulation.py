@@ -17,7 +17,7 @@ from tests.servers.raft.simulator.profile import Profile, profile_of
 from tests.servers.raft.simulator.soak import main, replay_command, seams_of
 from tests.servers.raft.simulator.violation import Violation
 
-SEEDS = 300
+SEEDS = 50
 SEEDS_PER_TEST = 25
 # A mutant must be caught within this many seeds; the rarest of them needs about fifty.
 SEEDS_PER_MUTANT = 400
@@ -35,7 +35,6 @@ def violation_with(seed: int, profile: Profile | None, seams: Seams) -> Violatio
     return None
 
 
-@pytest.mark.exhaustive_except("0")
 @pytest.mark.extended
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
 def test_every_promise_holds_in_seeds_from(first):

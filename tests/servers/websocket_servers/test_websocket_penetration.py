@@ -138,7 +138,6 @@ def test_injected_headers_come_back_in_no_answer_and_no_log(
     assert all(re.match(r"\d{4}-\d\d-\d\dT", line) for line in server.log().splitlines()), "no line of theirs"
 
 
-@pytest.mark.exhaustive_except("websocket_security")
 @pytest.mark.further
 @pytest.mark.extended_except("websocket_echo")
 def test_slow_handshakes_are_given_up(server: ServerProcess, good: RawWebSocket) -> None:
@@ -182,7 +181,6 @@ def test_flood_of_pings_is_answered_and_nobody_else_waits_long(server: ServerPro
             assert flooding.next_frame() == (PONG, b"%d" % number)
 
 
-@pytest.mark.exhaustive_except("websocket_security")
 @pytest.mark.extended_except("websocket_echo")
 def test_flood_without_reading_is_bounded(server: ServerProcess, good: RawWebSocket) -> None:
     before = psutil.Process(server.pid).memory_info().rss
@@ -196,7 +194,6 @@ def test_flood_without_reading_is_bounded(server: ServerProcess, good: RawWebSoc
         assert psutil.Process(server.pid).memory_info().rss - before < 24 * 2**20
 
 
-@pytest.mark.exhaustive_except("websocket_security")
 @pytest.mark.extended_except("websocket_echo")
 def test_storm_of_closes_and_resets_leaves_nobody_behind(server: ServerProcess, good: RawWebSocket) -> None:
     clients = [RawWebSocket(server.address, GOOD) for _ in range(150)]
@@ -216,7 +213,6 @@ def test_storm_of_closes_and_resets_leaves_nobody_behind(server: ServerProcess, 
     wait_until(lambda: metric(http_request(door, "GET", "/metrics")[1], active) == 1, "only the good one to be left")
 
 
-@pytest.mark.exhaustive_except("websocket_security")
 @pytest.mark.further
 @pytest.mark.extended_except("websocket_echo")
 def test_compression_bomb_gets_1009_and_little_memory(server: ServerProcess, good: RawWebSocket) -> None:

@@ -28,8 +28,8 @@ def shop_images() -> dict[str, str]:
     }
 
 
-@pytest.mark.exhaustive_except("rolling-restart*")
-@pytest.mark.parametrize("plan", PLANS)
+# tests/examples/test_shop.py runs every plan on processes.
+@pytest.mark.parametrize("plan", [plan for plan in PLANS if plan.startswith(("rolling-restart", "lost-orders"))])
 def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[str, str], tmp_path: Path) -> None:
     run = run_shop(plan, tmp_path, images=shop_images)
     print(run)

@@ -69,7 +69,6 @@ def test_a_worker_that_exits_after_a_fault_is_no_job(busybox_image, nothing_left
     assert (code == 0, len(facts(tmp_path)["unexpected_deaths"])) == (is_job, 0 if is_job else 1)
 
 
-@pytest.mark.exhaustive_except("-shop/web-*", "build_images = false-shop/*")
 @pytest.mark.parametrize(
     ("keys", "image", "source", "expected"),
     [
@@ -95,7 +94,6 @@ def test_which_image_a_service_with_build_gets(busybox_image, tmp_path, request,
     assert (log(tmp_path, "web").split(), everything()) == ([expected], before)
 
 
-@pytest.mark.exhaustive
 def test_a_series_builds_once_and_removes_the_image(busybox_image, tmp_path):
     web = {"image": None, "build": "web", "command": f"sh -c 'cat /built; {SERVE}'"}
     dockerfile = f"FROM {busybox_image}\nRUN cat /proc/sys/kernel/random/uuid > /built\n"

@@ -19,7 +19,6 @@ command = "python3 -c 'import sys, urllib.request as r; r.urlopen(sys.argv[1])' 
 """
 
 
-@pytest.mark.exhaustive
 def test_a_liveness_probe_may_take_longer_than_the_plain_deadline(tmp_path):
     probe = {"httpGet": {"path": "/ready", "port": 8000}, "periodSeconds": 6, "failureThreshold": 4}
     write_plan(tmp_path, workload("web", livenessProbe=probe), service("web"), seconds=60, more=BREAK)

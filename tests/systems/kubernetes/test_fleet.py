@@ -219,7 +219,6 @@ def test_the_written_role_suffices_and_the_pods_get_their_settings(fleet, shop, 
     assert [endpoint["conditions"]["ready"] for one in slices for endpoint in one["endpoints"] or ()] == [False]
 
 
-@pytest.mark.exhaustive
 def test_lost_writes_are_found_and_repeat_uses_the_fleet(fleet, shop, tmp_path, monkeypatch):
     monkeypatch.setenv("REGION", "north")
     write_project(fleet, tmp_path, shop.host, "/lossy/orders")
@@ -272,7 +271,6 @@ def test_a_lost_pod_is_a_lost_worker_with_its_reason(fleet, shop, tmp_path):
     assert len(created) == len(names)
 
 
-@pytest.mark.exhaustive_except("killed")
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
 def test_without_its_supervisor_the_load_stops_and_the_job_removes_itself(fleet, shop, tmp_path, number):
     fleet.plan(tmp_path, PLAIN.replace("/page", f"/{number.name}"), shop.host)
@@ -286,7 +284,6 @@ def test_without_its_supervisor_the_load_stops_and_the_job_removes_itself(fleet,
     assert time.monotonic() - began < 60
 
 
-@pytest.mark.exhaustive
 def test_a_throttled_worker_is_not_taken_for_a_slow_server(fleet, shop, tmp_path):
     busy = PLAIN.replace("constant(0.2)", "constant(0.01)") + "        sum(range(100_000))\n"
     fleet.plan(tmp_path, busy, shop.host, cpu="50m", cpu_limit="250m")

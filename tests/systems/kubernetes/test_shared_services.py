@@ -118,7 +118,6 @@ def test_a_deploy_behind_a_shared_service_proves_nothing(tmp_path: Path, shared,
     assert (targets.verdict, result.check("faults").verdict) == (verdict, verdict)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.kubernetes
 @pytest.mark.usefixtures("python_image")
 def test_the_deploy_of_a_canary_is_unknown(tmp_path: Path) -> None:

@@ -1,4 +1,7 @@
-"""The shop's rollout drops requests with ordinary manifests, and none with the fix. `make soak-rollout` repeats it."""
+"""The shop's rollout drops requests with ordinary manifests, and none with the fix.
+
+`make soak TRIAL=rollout` repeats it.
+"""
 
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

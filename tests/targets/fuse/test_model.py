@@ -1,4 +1,4 @@
-"""Random steps on a disk, with power cuts, against the model (model.py); `make soak-disk` plays many more."""
+"""Random steps on a disk, with power cuts, against the model (model.py); `make soak TRIAL=disk` plays many more."""
 
 from collections.abc import Callable
 

@@ -66,7 +66,6 @@ def listens_and_handles_sigterm(process: Process, port: int) -> bool:
     return port in ports and bool(handled & 1 << (signal.SIGTERM - 1))
 
 
-@pytest.mark.exhaustive_except("*-pipe")
 @pytest.mark.sample(1)
 @pytest.mark.extended_except("envelope-pipe", "envelope-closed", "raft-full", "protocol-pipe")
 @pytest.mark.parametrize("loss", LOSSES)
@@ -83,7 +82,6 @@ def test_a_server_listens_and_ends_with_0(name: str, loss: str, tmp_path: Path) 
         assert server.stop() == 0
 
 
-@pytest.mark.exhaustive_except("*-pipe", "run-full")
 @pytest.mark.extended
 @pytest.mark.parametrize("loss", ["pipe", "full"])
 @pytest.mark.parametrize("name", COMMANDS)

@@ -9,6 +9,8 @@ from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 from tests.users.dishonest import envelope_server as server_kinds
 from tests.users.dishonest.envelope_server import EnvelopeServer
 
+pytestmark = pytest.mark.further
+
 Mode = tuple[str, ...]
 
 MISSING_TEXT = "missing reply: nothing came within the timeout"
@@ -47,12 +49,10 @@ NAMES = {
 WHEN_DONE = (7 * QUOTA, 7 * QUOTA)
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("8")
 @pytest.mark.parametrize("depth", [1, 8])
-def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, depth: int) -> None:
+def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, mode: Mode, depth: int) -> None:
     with EnvelopeServer(tuple(NAMES), quota=QUOTA) as server:
-        result = run(server, tmp_path, "--exact-echo", "--depth", str(depth), users=8, until=WHEN_DONE)
+        result = run(server, tmp_path, *mode, "--exact-echo", "--depth", str(depth), users=8, until=WHEN_DONE)
     assert server.planted == dict.fromkeys(NAMES, QUOTA), "the run was too short to plant all"
     recorded = dict.fromkeys(NAMES.values(), QUOTA) | {violations.MISSING: 3 * QUOTA}
     assert result.violations == recorded
@@ -61,7 +61,6 @@ def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, depth: int) -> 
     assert result.exit_code == 1
 
 
-@pytest.mark.extended
 def test_swapped_ids_of_pipelined_replies_are_two_payload_mismatches(tmp_path: Path, mode: Mode) -> None:
     with EnvelopeServer((server_kinds.SWAP,), quota=QUOTA) as server:
         result = run(server, tmp_path, *mode, "--depth", "16", until=(2 * QUOTA, 2 * QUOTA))
@@ -70,17 +69,15 @@ def test_swapped_ids_of_pipelined_replies_are_two_payload_mismatches(tmp_path: P
     assert result.errors == {violations.PAYLOAD: 2 * QUOTA}
 
 
-@pytest.mark.extended
 def test_a_close_inside_a_frame_is_told_from_a_plain_close(tmp_path: Path) -> None:
     with EnvelopeServer((server_kinds.CLOSE_MID_FRAME,), quota=QUOTA) as server:
-        result = run(server, tmp_path)
+        result = run(server, tmp_path, until=(0, QUOTA))
     assert server.is_done
     assert result.errors == {"connection closed inside a reply": QUOTA}
     assert result.exit_code == 1
     assert "Traceback" not in result.log
 
 
-@pytest.mark.extended
 def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnect(tmp_path: Path) -> None:
     with EnvelopeServer((server_kinds.OVERSIZE, server_kinds.STUTTER), quota=QUOTA) as server:
         result = run(server, tmp_path, until=(2 * QUOTA, 2 * QUOTA), requests=1001)
@@ -93,8 +90,6 @@ def test_an_unreadable_stream_is_one_malformed_reply_each_and_the_users_reconnec
     assert result.requests("echo") > 1000
 
 
-@pytest.mark.exhaustive_except("scripted-1", "engine-8")
-@pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_honest_twin_gives_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     with EnvelopeServer() as server:

@@ -9,6 +9,8 @@ from tests.locustfiles.runs import LocustRun, run_locust
 from tests.users.dishonest import f00d_device as misdeeds
 from tests.users.dishonest.f00d_device import Device, FramedDevice
 
+pytestmark = pytest.mark.further
+
 Mode = tuple[str, ...]
 
 QUOTA = 8
@@ -33,8 +35,6 @@ def run(
     )
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("scripted")
 def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.NAK, misdeeds.TWICE, misdeeds.STUTTER), quota=QUOTA) as device:
         result = run(device, tmp_path, mode, until=(3 * QUOTA, 0))
@@ -44,8 +44,6 @@ def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Pat
     assert result.exit_code == 1
 
 
-@pytest.mark.exhaustive_except("engine")
-@pytest.mark.extended
 def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
         result = run(device, tmp_path, mode, seconds=8)
@@ -54,8 +52,6 @@ def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: M
     assert result.exit_code == 0
 
 
-@pytest.mark.exhaustive_except("scripted")
-@pytest.mark.extended
 def test_without_a_second_attempt_they_are_failures_by_name(tmp_path: Path, mode: Mode) -> None:
     with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
         result = run(device, tmp_path, mode, "--attempts", "1", until=(0, 6))
@@ -67,7 +63,6 @@ def test_without_a_second_attempt_they_are_failures_by_name(tmp_path: Path, mode
     }
 
 
-@pytest.mark.extended
 def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mode: Mode) -> None:
     kinds = (misdeeds.NEVER_SENT, misdeeds.ANOTHERS, misdeeds.TWICE)
     with FramedDevice(kinds, quota=QUOTA) as device:
@@ -78,8 +73,6 @@ def test_framed_acknowledgements_of_other_packets_are_counted(tmp_path: Path, mo
     assert result.errors == expected
 
 
-@pytest.mark.exhaustive_except("scripted")
-@pytest.mark.extended
 def test_honest_devices_give_no_failure(tmp_path: Path, mode: Mode) -> None:
     for number, (device_class, options) in enumerate([(Device, ()), (FramedDevice, (*REUSE, "--depth", "8"))]):
         with device_class() as device:

@@ -15,6 +15,8 @@ from tests.locustfiles.runs import LocustRun, run_locust
 from tests.users.dishonest import kv_server as misdeeds
 from tests.users.dishonest.kv_server import KvServer
 
+pytestmark = pytest.mark.further
+
 QUOTA = 8
 
 
@@ -36,7 +38,6 @@ def statuses(result: LocustRun) -> Counter[str]:
     return Counter(operation.status for operation in history(result) if operation.return_ns or operation.error)
 
 
-@pytest.mark.further
 def test_replies_that_break_the_protocol_are_counted_by_name(tmp_path: Path) -> None:
     kinds = (misdeeds.TWICE, misdeeds.WRONG_RESULT, misdeeds.GARBAGE, misdeeds.VERSION)
     with KvServer(kinds, quota=QUOTA) as server:
@@ -54,7 +55,6 @@ def test_replies_that_break_the_protocol_are_counted_by_name(tmp_path: Path) -> 
     assert result.exit_code == 1
 
 
-@pytest.mark.extended
 def test_an_unknown_id_is_reported_and_its_operation_is_tried_again(tmp_path: Path) -> None:
     with KvServer((misdeeds.UNKNOWN_ID,), quota=4) as server:
         result = run(tmp_path, server, violated=4)
@@ -63,7 +63,6 @@ def test_an_unknown_id_is_reported_and_its_operation_is_tried_again(tmp_path: Pa
     assert statuses(result).keys() == {"ok"}
 
 
-@pytest.mark.extended
 def test_bad_weather_is_no_failure_because_retries_keep_their_sequence_number(tmp_path: Path) -> None:
     kinds = (misdeeds.DROP, misdeeds.CLOSE, misdeeds.NOT_LEADER, misdeeds.BUSY, misdeeds.UNKNOWN)
     with KvServer(kinds, quota=3) as server:
@@ -78,7 +77,6 @@ def test_bad_weather_is_no_failure_because_retries_keep_their_sequence_number(tm
     assert statuses(result).keys() == {"ok"}
 
 
-@pytest.mark.extended
 def test_operations_end_as_unknown_when_nothing_tells_their_outcome(tmp_path: Path) -> None:
     with KvServer((misdeeds.UNKNOWN,), every=1, quota=1_000_000) as server:
         result = run(tmp_path, server, options=("--timeout", "0.5"), seconds=3)
@@ -87,7 +85,6 @@ def test_operations_end_as_unknown_when_nothing_tells_their_outcome(tmp_path: Pa
     assert result.violations == {}
 
 
-@pytest.mark.extended
 def test_operations_end_as_failed_when_every_attempt_was_refused(tmp_path: Path) -> None:
     with KvServer((misdeeds.NOT_LEADER,), every=1, quota=1_000_000) as server:
         result = run(tmp_path, server, options=("--timeout", "0.5"), seconds=3)
@@ -95,7 +92,6 @@ def test_operations_end_as_failed_when_every_attempt_was_refused(tmp_path: Path)
     assert result.errors.keys() == {"no leader was found in time"}
 
 
-@pytest.mark.extended
 def test_a_bad_request_is_a_failure_at_once(tmp_path: Path) -> None:
     with KvServer((misdeeds.BAD_REQUEST,), quota=QUOTA) as server:
         result = run(tmp_path, server, seconds=4)
@@ -104,7 +100,6 @@ def test_a_bad_request_is_a_failure_at_once(tmp_path: Path) -> None:
     assert result.errors == {"no": QUOTA}
 
 
-@pytest.mark.extended
 def test_writes_follow_the_hint_to_the_leader_and_reads_are_spread(tmp_path: Path) -> None:
     with KvServer(node=1) as leader, KvServer(node=2) as follower:
         follower.hint = (1, f"127.0.0.1:{leader.port}")
@@ -118,7 +113,6 @@ def test_writes_follow_the_hint_to_the_leader_and_reads_are_spread(tmp_path: Pat
     assert nodes[2] > 10
 
 
-@pytest.mark.extended
 def test_the_history_holds_what_was_under_way_at_the_end_as_unknown(tmp_path: Path) -> None:
     with KvServer((misdeeds.DROP,), every=1, quota=1_000_000) as server:
         result = run(tmp_path, server, options=("--timeout", "30"), seconds=3)
@@ -128,7 +122,6 @@ def test_the_history_holds_what_was_under_way_at_the_end_as_unknown(tmp_path: Pa
     assert result.errors == {}, "what was under way when its user stopped is neither success nor failure"
 
 
-@pytest.mark.further
 def test_an_operation_tries_each_dead_node_at_most_once(tmp_path: Path) -> None:
     with KvServer() as server:
         host = "kv://" + ",".join(f"127.0.0.1:{port}" for port in (*free_ports(2), server.port))

@@ -11,6 +11,8 @@ from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 from tests.users.dishonest import tools_server as misdeeds
 from tests.users.dishonest.tools_server import ToolsServer
 
+pytestmark = pytest.mark.further
+
 QUOTA = 4
 
 
@@ -23,8 +25,6 @@ def run(server: ToolsServer, directory: Path, depth: int, until: tuple[int, int]
     )
 
 
-@pytest.mark.exhaustive_except("8")
-@pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_a_tool_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, depth: int) -> None:
     with ToolsServer(misdeeds.ALL, quota=QUOTA, every=3) as server:
@@ -50,7 +50,6 @@ def test_a_tool_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, d
     assert "Traceback" not in result.log
 
 
-@pytest.mark.extended
 def test_its_honest_twin_gives_no_failure(tmp_path: Path) -> None:
     with ToolsServer() as server:
         result = run(server, tmp_path, depth=4)

@@ -9,6 +9,8 @@ from tests.locustfiles.runs import SHORT_TIMEOUT, LocustRun, run_locust
 from tests.users.dishonest import websocket_server as misdeeds
 from tests.users.dishonest.websocket_server import EchoServer, RpcServer
 
+pytestmark = pytest.mark.further
+
 Mode = tuple[str, ...]
 
 MISSING_TEXT = "missing reply: nothing came within the timeout"
@@ -29,9 +31,6 @@ def run(
     return run_locust(scenario, directory, *command, users=6, seconds=30, until=until, requests=requests)
 
 
-@pytest.mark.exhaustive_except("scripted-8")
-@pytest.mark.further
-@pytest.mark.extended_except("engine-8")
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_echo_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, mode: Mode, depth: int) -> None:
     kinds = (misdeeds.FLIP, misdeeds.TWICE, misdeeds.OTHER_TYPE, misdeeds.DROP)
@@ -63,7 +62,6 @@ def test_an_echo_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, 
     assert result.exit_code == 1
 
 
-@pytest.mark.extended
 def test_ends_of_a_websocket_are_told_apart(tmp_path: Path, mode: Mode) -> None:
     kinds = (misdeeds.CLOSE_FRAME, misdeeds.HALF_FRAME, misdeeds.MASKED, misdeeds.STUTTER)
     with EchoServer(kinds, quota=QUOTA) as server:
@@ -78,8 +76,6 @@ def test_ends_of_a_websocket_are_told_apart(tmp_path: Path, mode: Mode) -> None:
     assert "Traceback" not in result.log
 
 
-@pytest.mark.exhaustive_except("scripted-1", "engine-8")
-@pytest.mark.extended
 @pytest.mark.parametrize("depth", [1, 8])
 def test_an_rpc_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, mode: Mode, depth: int) -> None:
     kinds = (misdeeds.ANOTHER_RESULT, misdeeds.TWICE, misdeeds.BOTH, misdeeds.NEITHER, misdeeds.DROP)
@@ -101,7 +97,6 @@ def test_an_rpc_servers_misdeeds_are_counted_under_their_names(tmp_path: Path, m
     }
 
 
-@pytest.mark.extended
 def test_rpc_replies_without_a_usable_id_are_reported(tmp_path: Path, mode: Mode) -> None:
     kinds = (misdeeds.NOT_JSON, misdeeds.OTHER_ID, misdeeds.NO_ERROR)
     with RpcServer(kinds, quota=QUOTA, every=7) as server:
@@ -115,7 +110,6 @@ def test_rpc_replies_without_a_usable_id_are_reported(tmp_path: Path, mode: Mode
     }
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("depth", [4])
 def test_honest_twins_give_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     for scenario, honest in (("websocket_echo", EchoServer), ("websocket_rpc", RpcServer)):

@@ -84,7 +84,6 @@ def run(stubs, tmp_path):
     return run
 
 
-@pytest.mark.exhaustive_except("pause")
 @pytest.mark.further
 @pytest.mark.slow
 @pytest.mark.extended_except("healthy")
@@ -117,7 +116,7 @@ def test_counts_agree_with_the_servers_log(run, faults, load):
     assert "RpcError" not in result.output
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_lost_writes_are_found_and_a_caught_error_is_no_absence(run):
     result = run(LEDGER + 'careless = Ledger("careless", read=carelessly, follows=keys)', server="--loses 7")
     keys = result.ledgers["keys"]

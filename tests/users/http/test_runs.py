@@ -10,7 +10,6 @@ from tests.users.http.servers import pages
 SCENARIO = str(Path(__file__).with_name("visitor_scenario.py"))
 
 
-@pytest.mark.exhaustive_except("options[03]")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "options", [(), ("--depth", "4", "--rate", "200"), ("--engine",), ("--engine", "--depth", "4")]

@@ -75,15 +75,14 @@ def do_tasks(user: Any, number: int) -> None:
         gevent.sleep(0)
 
 
-@pytest.mark.extended
+@pytest.mark.further
 @pytest.mark.parametrize("workload", CHECKS)
 def test_an_honest_server_is_believed(run: RunDirectory, workload: str) -> None:
     found = loaded(run, workload)
     assert (found.verdict, found.counterexample) == (VALID, None)
 
 
-@pytest.mark.exhaustive_except("set-lost-*", "counter-*", "queue-lost-*", "lock-held-*")
-@pytest.mark.extended
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("workload", "bug", "sentence"),
     [

@@ -111,7 +111,6 @@ def test_a_server_without_compression_is_spoken_to_without(caplog: pytest.LogCap
     assert caplog.text.count("does not support permessage-deflate") == 1
 
 
-@pytest.mark.exhaustive_except("websocket_rpc-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "options"),

@@ -56,7 +56,7 @@ def limit(environment, **_):
 """
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [[], pytest.param(["--processes", "2"], marks=pytest.mark.extended)])
 def test_counts_equal_the_files(tmp_path, options):
     (tmp_path / "shop.py").write_text(SHOP)

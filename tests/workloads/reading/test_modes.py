@@ -50,7 +50,6 @@ def assert_verdict(run: RunDirectory, ledgers: dict[str, tuple[str, int | None]]
     assert "GET" not in run.file("requests.csv").read_text()
 
 
-@pytest.mark.exhaustive_except("2")
 @pytest.mark.extended
 @pytest.mark.parametrize("workers", [0, 2])
 def test_fault_waits_for_the_proof_and_ctrl_c_still_reads(tmp_path: Path, workers: int) -> None:
@@ -90,7 +89,6 @@ def test_plain_locust(tmp_path: Path, host: str, options: list[str]) -> None:
     assert_verdict(run)
 
 
-@pytest.mark.exhaustive_except("swarmproof")
 @pytest.mark.extended
 @pytest.mark.parametrize("program", ["swarmproof", "locust"])
 def test_two_tests_in_the_web_ui(tmp_path: Path, host: str, program: str) -> None:

@@ -94,7 +94,6 @@ def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, ca
     assert sorted(listed) == sorted(path for path, one in app.objects.items() if "deleted" not in one)
 
 
-@pytest.mark.exhaustive_except("workers")
 @EXTENDED
 @pytest.mark.parametrize("command", [RUN, (*RUN, "--workers", "2"), LOCUST], ids=["run", "workers", "locust"])
 def test_left_behind_is_what_the_application_still_has(app, tmp_path, command) -> None:
@@ -148,7 +147,6 @@ def start(app, folder, command, *arguments, races=False):
     )
 
 
-@pytest.mark.exhaustive_except("run", "processes")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "number", "during"),
@@ -216,7 +214,6 @@ def test_a_slow_clean_up_outlasts_every_fixed_limit(app, tmp_path) -> None:
     assert len(set(re.findall(r"objects: (\d+)%", output))) > 5
 
 
-@pytest.mark.exhaustive_except("run")
 @EXTENDED
 @pytest.mark.parametrize("command", [RUN, LOCUST], ids=["run", "locust"])
 def test_ctrl_c_ends_a_slow_clean_up_and_lists_the_rest(app, tmp_path, command) -> None:

@@ -358,7 +358,7 @@ def test_the_plan_is_valid_and_removes_only_its_own_objects(app, tmp_path, monke
     assert not any(SECRET.encode() in path.read_bytes() for path in tmp_path.rglob("*") if path.is_file())
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_an_application_that_ignores_deletions_later_is_invalid(app, tmp_path) -> None:
     app.description = description(FOLDERS)
     new_api(app, tmp_path)
@@ -379,7 +379,6 @@ def test_with_a_command_the_plan_starts_and_kills_the_application(tmp_path) -> N
     assert run("swarmproof", "run", "load/plan.toml", "--dry-run", directory=tmp_path).returncode == 0
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_the_plan_of_a_command_is_valid_under_its_kill(tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)

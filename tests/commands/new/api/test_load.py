@@ -73,7 +73,6 @@ def test_the_plan_has_a_ramp_and_a_warm_up_but_no_limit(app, tmp_path) -> None:
     assert ({"spawn_rate", "warm_up", "login_wait"} <= plan["load"].keys(), plan["thresholds"]) == (True, {})
 
 
-@pytest.mark.exhaustive_except("POST-1", "PATCH-10")
 @pytest.mark.extended
 @pytest.mark.parametrize(("method", "every"), [("POST", 1), ("GET", 1), ("PATCH", 1), ("DELETE", 1), ("PATCH", 10)])
 def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path, method, every) -> None:
@@ -86,7 +85,6 @@ def test_proved_requests_that_fail_in_the_run_do_not_pass_silently(app, tmp_path
     )
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_a_kill_waits_for_the_proofs_and_a_loss_is_no_failed_recovery(tmp_path, monkeypatch) -> None:
     """The application keeps nothing, so it also loses the folder that all notes and pins need."""

@@ -47,7 +47,6 @@ def test_the_declaration_follows_the_application(tmp_path, styles) -> None:
     assert ({"fields", "list"} <= declared(tmp_path)["books"].keys(), app.books) == (True, app.at_first)
 
 
-@pytest.mark.exhaustive_except("json-api", "form")
 @pytest.mark.extended
 @pytest.mark.parametrize("styles", STYLES)
 def test_a_correct_application_is_valid_with_its_edits_checked(tmp_path, styles) -> None:
@@ -61,7 +60,6 @@ def test_a_correct_application_is_valid_with_its_edits_checked(tmp_path, styles)
     assert not [line for line in verdict_in(tmp_path)["not_checked"] if re.search("note|list=|omitted", line)]
 
 
-@pytest.mark.exhaustive_except("wrapped")
 @pytest.mark.extended
 @pytest.mark.parametrize("styles", ["sparse", "wrapped", "read-by-label renamed"])
 def test_an_application_that_drops_the_edits_of_a_field_is_no_pass(tmp_path, styles) -> None:

@@ -69,7 +69,6 @@ def test_a_plain_master_finds_that_the_store_lost_its_data(tmp_path: Path) -> No
     assert verdict["losses"]["lost"] > 0
 
 
-@pytest.mark.exhaustive
 def test_a_plain_master_judges_a_test_of_the_web_ui(tmp_path: Path) -> None:
     with Network(*RAFT, "servers", "master", *CLOCKS_S) as network:
         fleet = Fleet(network, tmp_path, "--headful", "--autostart", "-t", "5s")

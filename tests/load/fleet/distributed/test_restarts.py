@@ -92,7 +92,7 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
         yield Fleet(tmp_path, stack)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_restarted_worker_overwrites_no_records(fleet: Fleet) -> None:
     first = fleet.add_worker("first")
     fleet.add_worker("second")

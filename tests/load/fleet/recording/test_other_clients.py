@@ -129,7 +129,6 @@ def test_our_clients_still_count_in_batches(hear: Any) -> None:
     environment.runner.quit()
 
 
-@pytest.mark.exhaustive_except("processes1")
 @pytest.mark.extended
 @pytest.mark.parametrize("processes", [(), pytest.param(("--processes", "2"), marks=pytest.mark.extended)])
 def test_stock_users_beside_ours_are_in_rows_and_thresholds(
@@ -153,7 +152,6 @@ def test_stock_users_beside_ours_are_in_rows_and_thresholds(
     assert check.evidence["replies_checked"] == store.outcomes("envelope echo")[0]
 
 
-@pytest.mark.exhaustive_except("1")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "code", [pytest.param(0, marks=pytest.mark.extended), 1, pytest.param(3, marks=pytest.mark.extended)]

@@ -38,7 +38,6 @@ FLEET = f"{LOCUST} --processes 2 --master-bind-host 127.0.0.1 --master-bind-port
 FURTHER = [PLAN, f"{PLAN} --workers 2", FLEET, f"{LOCUST} --details", f"{PLAN} --details"]
 
 
-@pytest.mark.exhaustive_except("locust *", "command3")
 @pytest.mark.usefixtures("without_details")
 @pytest.mark.parametrize("command", [LOCUST, *(pytest.param(words, marks=pytest.mark.extended) for words in FURTHER)])
 def test_a_traceback_is_printed_once(tmp_path, command):

@@ -28,7 +28,6 @@ def run(directory: Path, monkeypatch: pytest.MonkeyPatch, raises: str, *options:
         )
 
 
-@pytest.mark.exhaustive_except("task-*", "encode-options3", "receive_data-options4", "on_stop-*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("place", "options"),
@@ -60,7 +59,6 @@ def test_an_exception_of_the_users_code_makes_the_run_unknown_and_is_named(
     assert result.exit_code == 1, "plain Locust says so as well"
 
 
-@pytest.mark.exhaustive_except("task-*", "check-options2")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("place", "options"),

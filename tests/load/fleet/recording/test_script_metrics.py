@@ -99,7 +99,6 @@ def outcomes(run: RunDirectory) -> dict[str, bool | None]:
     return {one["limit"]: one["holds"] for one in check["evidence"]["results"]}
 
 
-@pytest.mark.exhaustive_except("swarmproof-2")
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("client", "workers"),
@@ -277,7 +276,6 @@ class Visitor(locust.HttpUser):
 """
 
 
-@pytest.mark.exhaustive_except("2")
 @extended
 @pytest.mark.parametrize("workers", [0, 2])
 def test_values_of_the_master_and_of_listeners_count(tmp_path: Path, host: str, workers: int) -> None:

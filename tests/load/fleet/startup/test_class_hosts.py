@@ -167,9 +167,9 @@ class Grpc(Sender):
 """
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.slow
-@pytest.mark.parametrize("workers", [0, pytest.param(2, marks=pytest.mark.extended)])
+@pytest.mark.parametrize("workers", [0, 2])
 def test_the_load_reaches_the_target_and_not_the_server_that_the_classes_name(workers: int, tmp_path: Path) -> None:
     (tmp_path / "server.py").write_text(SERVER)
     (tmp_path / "plan.toml").write_text(

@@ -65,7 +65,6 @@ def add_a_task(**_):
 """
 
 
-@pytest.mark.exhaustive_except("envelope", "mixed", "store_kv")
 @pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -140,7 +139,7 @@ def test_an_option_is_refused_without_what_it_needs(given, refused):
     assert idle([WebSocketEchoUser], **given) == refused
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "code"),

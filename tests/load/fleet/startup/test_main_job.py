@@ -111,7 +111,7 @@ def test_sigterm_gives_a_verdict_and_is_not_called_ctrl_c(locust: Locust, run: R
     assert b"Ctrl-C" not in process.popen.stdout.read()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_host_that_no_user_speaks_to_is_refused(locust: Locust, run: RunDirectory) -> None:
     assert locust("--headless -H http://127.0.0.1:1").wait(WITHIN_S) == 3
     assert not run.path.exists()
@@ -153,7 +153,6 @@ def test_sigkill_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
     assert_ended(started)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.soak
 def test_master_and_workers(locust: Locust, run: RunDirectory) -> None:
     (port,) = free_ports(1)
@@ -180,7 +179,6 @@ class WebUI:
         return wait_until(page, "a verdict", WITHIN_S)
 
 
-@pytest.mark.exhaustive_except("0")
 @pytest.mark.soak
 @pytest.mark.parametrize("processes", [0, 2])
 def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: int) -> None:

@@ -114,7 +114,6 @@ def start_edit_reset_and_stop(page: Page, ui: Ui) -> None:
 
 
 # Under a name, over plain HTTP, Chromium sends no Sec-Fetch headers.
-@pytest.mark.exhaustive_except("address")
 @pytest.mark.extended
 @pytest.mark.parametrize("way", ["address", "name", "proxy"])
 def test_only_the_ui_itself_drives_a_test(way: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

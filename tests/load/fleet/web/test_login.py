@@ -126,7 +126,7 @@ def test_the_page_says_why_a_test_cannot_begin(tmp_path: Path) -> None:
     assert list(earlier.parent.iterdir()) == [earlier]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_login_without_a_password_is_refused_with_the_remedy(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--web-login", "--web-port", str(free_port())],

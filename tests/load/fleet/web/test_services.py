@@ -92,7 +92,6 @@ def check_logs(page: Page, logs: Locator, name: str) -> None:
     keep(page, f"services-{name}-light")
 
 
-@pytest.mark.exhaustive
 @pytest.mark.extended
 def test_each_test_of_a_web_session_has_its_own_charts_and_logs(plan: Path) -> None:
     with chromium(plan.parent / "profile") as browser:

@@ -98,7 +98,6 @@ def test_edits_take_effect_or_are_refused_and_a_reset_hides_no_request(tmp_path:
         assert ui.exit_code() == 2
 
 
-@pytest.mark.exhaustive_except("run")
 @pytest.mark.extended
 @pytest.mark.parametrize("command", [LOCUST, RUN], ids=["locust", "run"])
 def test_a_start_waits_for_the_verdict_and_inherits_nothing(tmp_path: Path, command: tuple[str, ...]) -> None:

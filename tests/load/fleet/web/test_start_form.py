@@ -83,7 +83,6 @@ def stop_and_compare_answers(page: Page, folder: Path) -> None:
         expect(page.locator("#answers")).to_contain_text(text)
 
 
-@pytest.mark.exhaustive_except("master")
 @pytest.mark.extended
 @pytest.mark.parametrize("way", ["locust", "master", "run"])
 def test_three_tests_in_a_browser_have_the_same_settings(tmp_path: Path, way: str) -> None:

@@ -28,7 +28,6 @@ def without_run_time(folder: Path) -> None:
     plan.write_text(re.sub(r"run_time = .*\n", "", plan.read_text()) + "\n[evidence]\nrecovery_within_s = 6\n")
 
 
-@pytest.mark.exhaustive
 @pytest.mark.usefixtures("on_node")
 def test_faults_follow_a_workload_up_and_down(tmp_path: Path, python_image: str) -> None:
     app = peers.container(python_image)
@@ -102,7 +101,6 @@ def test_a_chart_with_private_images_a_test_hook_and_a_retained_volume(tmp_path:
     assert b"on Pod web-test" not in stored
 
 
-@pytest.mark.exhaustive
 @pytest.mark.usefixtures("on_node")
 def test_throttled_faults_have_their_real_times_and_old_events_stay_away(tmp_path: Path, namespace: str) -> None:
     """The Service selects a label that the template lacks, as one for a database's primary does."""

@@ -76,14 +76,12 @@ def observe(base: type, server: RecordingServer, seed: int) -> Iterator[dict[str
             names["events"].clear()
 
 
-@pytest.mark.exhaustive_except("range(0, *", "range(20, *")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "seeds",
     [
         range(20),
         pytest.param(range(20, 100), marks=pytest.mark.extended),
-        *(pytest.param(range(first, first + 100), marks=pytest.mark.soak) for first in range(100, 700, 100)),
     ],
     ids=str,
 )

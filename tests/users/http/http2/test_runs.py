@@ -59,7 +59,7 @@ def run(folder, paths, seconds, script=SCRIPT, thresholds=None, **more):
     )
 
 
-@pytest.mark.extended
+@pytest.mark.further
 @pytest.mark.slow
 def test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate(tmp_path):
     result = run(tmp_path, ["/store", "/store", "/refuse", "/reset"], 2)
@@ -70,13 +70,11 @@ def test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate(tmp_pa
     assert (ledger.verdict, ledger.found, ledger.lost) == ("valid", log["stored"], 0)
 
 
-@pytest.mark.exhaustive_except("None-kill*", "None-rolling*")
 @pytest.mark.extended
 @pytest.mark.parametrize(
-    ("fault", "outage_s"),
-    [("kill app @3s restart 2s", 2), ("pause app @3s for 2s", 2), ("rolling-restart app @3s", 0)],
+    ("fault", "outage_s", "workers"),
+    [("kill app @3s restart 2s", 2, None), ("pause app @3s for 2s", 2, 2), ("rolling-restart app @3s", 0, None)],
 )
-@pytest.mark.parametrize("workers", [None, 2])
 def test_the_counts_under_a_fault_equal_the_log(tmp_path, fault, outage_s, workers):
     result = run(tmp_path, ["/store"], 10, faults=[fault], workers=workers)
     ledger, stored, requests = result.ledgers["orders"], len(node_log(tmp_path)), result.requests["POST /store"]
@@ -139,3 +137,11 @@ def test_events_are_counted_and_timed_as_the_server_sent_them(tmp_path):
     *medians, longest = result.checks["thresholds"].evidence["results"]
     assert [one["measured"] for one in medians] == pytest.approx(list(kinds.values()), abs=0.08)
     assert [one["holds"] for one in (*medians, longest)] == [True, True, True, None]
+
+
+@pytest.mark.further
+def test_writes_that_the_server_only_acknowledges_are_lost(tmp_path):
+    result = run(tmp_path, ["/store", "/forget"], 2)
+    ledger, forgotten = result.ledgers["orders"], result.requests["POST /forget"]
+    assert (result.verdict, ledger.found) == ("invalid", len(node_log(tmp_path))), result.output
+    assert ledger.lost == forgotten.count - forgotten.failed - forgotten.unknown > 0

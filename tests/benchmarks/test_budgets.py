@@ -1,0 +1,29 @@
+"""The benchmarks with a budget still measure. Exit code 1, for a missed budget, says nothing on a busy machine."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.processes import ROOT
+
+BOUND = r"\d .*\(bound "
+#: The arguments of a short run, and a figure that it prints.
+RUNS = {
+    "against": (". --only=^event --rounds=1 --seconds=1", r"event streams \| \d"),
+    "descriptions": ("", r"\| [1-9]\d* \| [\d.]+ \|\n"),
+    "envelope_and_f00d": ("--short --only=pipelined", BOUND),
+    "master": ("--workers=3 --seconds=1", r"heard +([1-9]\d*) / \1\n"),
+    "websocket": ("--short --only=idle", BOUND),
+}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", RUNS)
+def test_a_short_run_prints_a_figure(name: str) -> None:
+    arguments, figure = RUNS[name]
+    command = [sys.executable, "-m", f"benchmarks.{name}", *arguments.split()]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=280, check=False)
+    assert (done.returncode in (0, 1), "Traceback" in done.stderr) == (True, False), done.stderr
+    assert re.search(figure, done.stdout), done.stdout + done.stderr

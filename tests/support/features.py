@@ -1,0 +1,278 @@
+"""The healthy and the failing case of each feature. .ci/run must run them, which `jobs.check_cases` ensures."""
+
+#: .ci/run must also run every case in this folder.
+DISHONEST_SERVERS = "tests/users/dishonest/"
+#: These faults need containers, pods or a further store.
+ONLY_IN_THE_RELEASE_CHECK = {"cpu-limit", "evict", "kill-compacting"}
+
+
+def both(test: str) -> tuple[str, str]:
+    """Return the row of a test that has a healthy and a failing part."""
+    return test, test
+
+
+#: Features -> their healthy and their failing case in tests/. A name without brackets means all cases of that test.
+FEATURES = {
+    # Users
+    "EnvelopeUser, the engine": (
+        "users/dishonest/test_envelope.py::test_an_honest_twin_gives_no_failure",
+        "users/dishonest/test_envelope.py::test_every_misdeed_is_counted_under_its_name",
+    ),
+    "the engine on broken streams": (
+        "load/engine/test_streams.py::test_honest_servers_of_all_habits_give_no_failure[ReorderingServer-16]",
+        "load/engine/test_dishonest.py::test_broken_streams_are_told_apart_and_the_users_reconnect",
+    ),
+    "F00D": (
+        "users/dishonest/test_f00d.py::test_honest_devices_give_no_failure",
+        "users/dishonest/test_f00d.py::test_framed_acknowledgements_of_other_packets_are_counted",
+    ),
+    "WebSocket echo": (
+        "users/dishonest/test_websocket.py::test_honest_twins_give_no_failure",
+        "users/dishonest/test_websocket.py::test_an_echo_servers_misdeeds_are_counted_under_their_names",
+    ),
+    "WebSocket RPC": (
+        "users/dishonest/test_websocket.py::test_honest_twins_give_no_failure",
+        "users/dishonest/test_websocket.py::test_an_rpc_servers_misdeeds_are_counted_under_their_names",
+    ),
+    "tool calls": (
+        "users/dishonest/test_tools.py::test_its_honest_twin_gives_no_failure",
+        "users/dishonest/test_tools.py::test_a_tool_servers_misdeeds_are_counted_under_their_names",
+    ),
+    "the key-value protocol": (
+        "users/dishonest/test_kv.py::test_writes_follow_the_hint_to_the_leader_and_reads_are_spread",
+        "users/dishonest/test_kv.py::test_replies_that_break_the_protocol_are_counted_by_name",
+    ),
+    "FramedUser": (
+        "users/test_framed.py::test_a_protocol_of_ones_own_runs_with_many_requests_in_flight",
+        "users/test_framed.py::test_its_own_check_and_the_cores_checks_find_what_is_wrong",
+    ),
+    "JsonRpcUser": (
+        "users/rpc/test_library_runs.py::test_a_login_and_a_ledger_are_a_complete_test_under_a_kill",
+        "users/rpc/test_library_runs.py::"
+        "test_ledgers_find_exactly_what_a_restart_does[rpc-websockets-repeats-overrides4]",
+    ),
+    "MsgpackRpcUser": (
+        "users/rpc/test_library_runs.py::"
+        "test_plain_locust_counts_what_a_healthy_server_counts[msgpack-rpc-lite-options1]",
+        "users/rpc/test_library_runs.py::"
+        "test_ledgers_find_exactly_what_a_restart_does[msgpack-rpc-lite-loses-overrides5]",
+    ),
+    "SocketIOUser": (
+        "users/rpc/test_library_runs.py::test_plain_locust_counts_what_a_healthy_server_counts[socket.io-options2]",
+        "users/rpc/test_library_runs.py::test_ledgers_find_exactly_what_a_restart_does[socket.io-misses-overrides6]",
+    ),
+    "GraphQLWebSocketUser": (
+        "users/rpc/test_library_runs.py::test_plain_locust_counts_what_a_healthy_server_counts[graphql-ws-options3]",
+        "users/rpc/test_library_runs.py::test_ledgers_find_exactly_what_a_restart_does[graphql-ws-repeats-overrides7]",
+    ),
+    "GrpcUser": (
+        "users/grpc_user/test_runs.py::test_counts_agree_with_the_servers_log[healthy]",
+        "users/grpc_user/test_runs.py::test_lost_writes_are_found_and_a_caught_error_is_no_absence",
+    ),
+    "FastHttpUser, HTTP/2": (
+        "users/http/http2/test_runs.py::test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate",
+        "users/http/http2/test_runs.py::test_writes_that_the_server_only_acknowledges_are_lost",
+    ),
+    "Locust's HTTP users, outages, recovery": both(
+        "ground_truth/shapes/test_runs.py::test_a_sample_agrees_with_the_servers_log"
+    ),
+    "event streams": (
+        "ground_truth/streams/test_streams.py::test_counts_and_times_are_those_of_the_server[Ours-slowly-0]",
+        "ground_truth/streams/test_streams.py::test_a_failed_stream_is_no_exception_of_the_script[Ours-cut]",
+    ),
+    "held connections": (
+        "ground_truth/connections/test_runs.py::test_held_connections_are_valid",
+        "ground_truth/connections/test_runs.py::test_drops_at_workers_are_counted_with_their_code_and_redacted_reason",
+    ),
+    # Load and ways of running
+    "open load": (
+        "load/timing/test_open_load.py::test_a_rate_is_kept_and_every_arrival_is_one_request[options0]",
+        "load/timing/test_open_load.py::test_what_no_user_can_issue_in_time_is_dropped_counted_and_told",
+    ),
+    "load shapes, stages": (
+        "load/timing/test_rate_shape.py::test_a_shape_offers_the_area_under_its_stages_and_ends_the_run[alone]",
+        "load/timing/test_rate_shape.py::test_a_shape_that_the_server_cannot_follow_is_unknown",
+    ),
+    "the account of the load": (
+        "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[run-0]",
+        "ground_truth/account/test_runs.py::test_all_missing_load_is_named[run-0]",
+    ),
+    "workers": (
+        "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[workers-2]",
+        "ground_truth/account/test_runs.py::test_all_missing_load_is_named[workers-2]",
+    ),
+    "feeds": (
+        "load/feeds/test_fleet.py::test_once_each_row_goes_to_one_user_and_the_end_is_told_once",
+        "load/feeds/test_fleet.py::test_a_file_that_cannot_be_read_ends_the_run_before_it_begins",
+    ),
+    "the web UI": (
+        "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[in_web_ui-protocol-valid]",
+        "end_to_end/test_conclusions.py::test_a_later_test_in_the_web_ui_does_not_hide_an_invalid_one[locust]",
+    ),
+    "plain Locust": (
+        "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
+        "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[under_locust-ledger-invalid]",
+    ),
+    "run_plan": (
+        "running/api/test_run_plan.py::test_the_result_agrees_with_the_stored_run",
+        "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[through_run_plan-ledger-unknown]",
+    ),
+    "thresholds, script metrics": both(
+        "load/fleet/recording/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
+    ),
+    # Checks
+    "ledger": (
+        "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
+        "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[plan-all]",
+    ),
+    "values": (
+        "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-plain-entries]",
+        "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-empties]",
+    ),
+    "resources": (
+        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-login]",
+        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-damaged-login]",
+    ),
+    "races": (
+        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-login]",
+        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-racy]",
+    ),
+    "invariants": both("ground_truth/invariants/test_runs.py::test_every_instance_is_asked"),
+    "list-append": both("end_to_end/test_own_store.py::test_a_store_of_transactions_is_judged_by_them"),
+    # Workloads whose users run in the test's process, against a real server
+    "set, counter, queue, lock": (
+        "users/store/test_workloads.py::test_an_honest_server_is_believed",
+        "users/store/test_workloads.py::test_a_bug_is_told_in_a_sentence",
+    ),
+    "rw-register": both("users/store/test_transaction_workloads.py::test_registers_are_judged_by_the_level"),
+    "long-fork": both("users/store/test_transaction_workloads.py::test_two_orders_of_the_same_writes_are_a_fork"),
+    "bank": both("users/store/test_transaction_workloads.py::test_the_accounts_always_hold_the_same"),
+    # Systems
+    "StoreUser, keys, command clusters, the private network, partition": (
+        "ground_truth/clusters/test_runs.py::test_a_run_agrees_with_the_logs[command-partition-healthy]",
+        "ground_truth/clusters/test_runs.py::test_a_run_agrees_with_the_logs[command-partition-loses]",
+    ),
+    "etcd": (
+        "end_to_end/test_etcd.py::test_a_killed_etcd_leader_costs_time_and_no_write[20]",
+        "end_to_end/test_etcd.py::test_keys_that_another_client_deletes_are_lost",
+    ),
+    "PostgreSQL": both("end_to_end/test_postgres.py::test_a_failover_loses_writes_unless_a_replica_has_to_have_them"),
+    "Redis, power": both("end_to_end/test_power.py::test_the_last_second_is_gone_unless_each_write_was_synced"),
+    "external services, HTTP errors": (
+        "end_to_end/test_http_faults.py::"
+        "test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key[replace=503-with-key-0]",
+        "end_to_end/test_http_faults.py::"
+        "test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key[replace=503-without-key-1]",
+    ),
+    "deploys": (
+        "faults/kinds/test_deploys.py::"
+        "test_a_compatible_migration_and_rollback_are_recorded_as_the_application_saw_them",
+        "faults/kinds/test_deploys.py::test_a_migration_that_breaks_the_old_version_fails_the_run",
+    ),
+    "restart": (
+        "faults/kinds/test_deploys.py::test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version",
+        "faults/kinds/test_deploys.py::test_a_version_that_only_fails_is_invalid_although_it_was_rolled_back"
+        '[no-orders-rollback_after = "2s"]',
+    ),
+    "plugins": (
+        "plugins/test_page.py::test_the_workload_finds_every_note",
+        "plugins/test_page.py::test_the_workload_counts_the_notes_that_the_server_forgets[0]",
+    ),
+    # Commands
+    "new plan, kill": both("commands/new/test_plan.py::test_its_kill_shows_whether_the_server_keeps_its_writes"),
+    "new api": (
+        "commands/new/api/test_command.py::test_the_plan_is_valid_and_removes_only_its_own_objects[0]",
+        "commands/new/api/test_command.py::test_an_application_that_ignores_deletions_later_is_invalid",
+    ),
+    "new protocol, new store": both("commands/new/test_written.py::test_the_tests_that_it_writes_pass"),
+    "new cluster": (
+        "commands/acceptance_tests/test_plan_election.py::test_a_new_cluster_passes",
+        "commands/acceptance_tests/test_plan_election.py::test_two_nodes_fail_for_lack_of_a_majority",
+    ),
+    "election-test, the Raft cluster": (
+        "commands/acceptance_tests/test_election_test.py::test_the_script_passes_line_by_line",
+        "commands/acceptance_tests/test_election_test.py::test_an_election_that_takes_too_long_fails_and_says_so",
+    ),
+    "integration-test": (
+        "commands/acceptance_tests/test_integration_test.py::test_twenty_clients_pass_against_the_reference_server",
+        "commands/acceptance_tests/test_integration_test.py::test_every_lie_is_counted_once_and_by_its_name",
+    ),
+    "capacity": (
+        "running/search/test_capacity.py::test_max_rate_is_never_exceeded_and_gives_a_lower_bound",
+        "running/search/test_capacity.py::test_a_server_that_is_too_slow_for_any_load_has_no_capacity",
+    ),
+    "explore": both(
+        "running/search/test_explore.py::"
+        "test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does"
+    ),
+    "compare": both("end_to_end/test_compare.py::test_only_a_change_to_the_slower_server_fails"),
+    # A whole search takes minutes, so these shrink a real run with simulated repetitions.
+    "shrink": (
+        "running/search/test_shrink.py::test_without_time_it_is_incomplete_and_writes_the_plan_that_failed",
+        "running/search/test_shrink.py::test_only_a_finished_search_says_not_reproduced",
+    ),
+    # Faults on real processes, mostly without Locust. The fault takes effect; or it fails, and that is recorded.
+    "term, pause": (
+        "faults/scheduling/test_engine.py::test_each_kind_is_observed_and_healed",
+        "faults/kinds/test_survivors.py::test_a_signal_to_a_wrapper_has_no_effect",
+    ),
+    "rolling-kill, kill-election": (
+        "faults/kinds/test_cluster_faults.py::test_kills_in_a_sequence",
+        "faults/scheduling/test_engine.py::test_a_victim_that_does_not_come_back_is_reported",
+    ),
+    "rolling-restart": (
+        "faults/kinds/test_services.py::test_a_rolling_restart_drains_each_instance_and_waits_until_it_is_ready",
+        "faults/kinds/test_services.py::test_a_rolling_restart_stops_at_an_instance_that_does_not_come_back",
+    ),
+    "signal": both("faults/test_reach.py::test_a_signal_that_stays_with_the_script_has_no_effect"),
+    "kill-child": both(
+        "faults/kinds/test_services.py::test_a_killed_child_is_replaced_by_its_parent_or_by_a_restart[plain-0]"
+    ),
+    "partition-in, partition-out, reject": both(
+        "targets/network/test_packet_faults.py::test_faults_affect_exactly_their_routes_and_count_every_packet"
+    ),
+    "link": (
+        "faults/kinds/test_cluster_faults.py::test_toxics_that_a_client_met_have_one",
+        "faults/kinds/test_cluster_faults.py::test_toxics_that_nobody_met_have_no_effect",
+    ),
+    "mode, rpc-errors, disconnect": (
+        "running/test_supervisor.py::test_a_server_can_be_asked_to_misbehave",
+        "running/test_run.py::test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen",
+    ),
+    "disk-full, io-error": (
+        "faults/kinds/test_disks.py::test_a_program_that_ends_at_an_error_of_its_disk_is_started_again",
+        "faults/kinds/test_disks.py::test_a_program_that_leaves_its_disk_alone_is_told",
+    ),
+    "slow-fsync": (
+        "faults/kinds/test_disks.py::test_a_slow_disk_lets_the_program_wait",
+        "faults/kinds/test_disks.py::test_a_program_that_leaves_its_disk_alone_is_told",
+    ),
+    "bit-flip": (
+        "faults/test_reach.py::test_a_disk_fault_counts_only_if_it_reached_the_data[data-bit-flip]",
+        "faults/test_reach.py::test_a_disk_fault_counts_only_if_it_reached_the_data[output-bit-flip]",
+    ),
+    "log-truncate": (
+        "faults/test_reach.py::test_a_disk_fault_counts_only_if_it_reached_the_data[data-log-truncate]",
+        "faults/test_reach.py::test_a_disk_fault_counts_only_if_it_reached_the_data[output-log-truncate]",
+    ),
+    "clock": (
+        "faults/kinds/test_clock.py::test_a_clock_jumps_and_is_right_again",
+        "faults/kinds/test_clock.py::test_nobody_who_asks_for_the_time_means_no_effect",
+    ),
+    "command": (
+        "faults/kinds/test_commands.py::test_a_command_with_a_check_is_seen_and_undone",
+        "faults/kinds/test_commands.py::test_a_command_that_fails_says_why_and_is_undone",
+    ),
+}
+CASES = {f"tests/{case}" for row in FEATURES.values() for case in row}
+
+
+def includes(name: str, case: str) -> bool:
+    """Return whether the name is that of the case or of its test."""
+    return case == name or case.startswith(f"{name}[")
+
+
+def cases_of(nodeid: str) -> list[str]:
+    """Return the required cases of the test to which this case belongs."""
+    test = nodeid.partition("[")[0]
+    return [test] if test.startswith(DISHONEST_SERVERS) else [case for case in CASES if includes(test, case)]
