@@ -16,7 +16,7 @@ QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protoco
 # The long trials of `make soak`. CONTRIBUTING.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy
 
-.PHONY: setup demo shop quick test test-landing test-further test-extended test-root test-truth release-check zoo lint format soak clean help
+.PHONY: setup demo shop quick test test-further test-extended test-root test-truth release-check zoo lint format soak clean help
 
 help:
 	@echo "make demo           load all protocols, kill the Raft leader twice, and print a verdict"
@@ -66,10 +66,6 @@ quick: setup
 
 test: setup
 	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) --job main --durations=5)
-
-# One session for both jobs collects the tests and starts the fixtures of each file once.
-test-landing: setup
-	@$(BIN)/python -m pytest -q -n $(JOBS) --job main --job further --durations=20
 
 test-further: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job further --durations=20
