@@ -11,7 +11,7 @@ import json
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -25,8 +25,9 @@ from swarmproof.commands.cli import app
 from swarmproof.core import exit_codes
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge.claims import CLAIMS
-from swarmproof.judge.observations.rules import RULES, Rule
-from swarmproof.judge.questions import INVALID, NOTED, UNKNOWN
+from swarmproof.judge.kinds.row import Kind
+from swarmproof.judge.kinds.table import KINDS, default_next_step
+from swarmproof.judge.questions import INVALID, NOTED, UNKNOWN, Question
 from swarmproof.records.workloads import KEYS, SPECS
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.load_tables import KubernetesTable, LoadTable, StageTable
@@ -37,8 +38,7 @@ from swarmproof.targets.tables import TABLES, ClusterTable
 ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs/reference/plans-and-cli.md"
 VERDICTS: Final = ROOT / "docs/reference/verdicts.md"
-_INVALID_HEAD: Final = "| Kind | What was observed | Explained by |\n|---|---|---|\n"
-_OTHERS_HEAD: Final = "| Explained by | Otherwise UNKNOWN | Otherwise noted |\n|---|---|---|\n"
+UNKNOWN_PAGE: Final = ROOT / "docs/reference/unknown.md"
 
 MODELS: Final[dict[str, type[BaseModel]]] = {
     "Top level": Plan,
@@ -163,30 +163,38 @@ Entries = dict[str, list[Option]]
 
 
 def main() -> None:
-    """Write the page, and the table of observations in verdicts.md."""
-    VERDICTS.write_text(with_rules(VERDICTS.read_text("utf-8")), encoding="utf-8")
+    """Write the page, and the tables of kinds in verdicts.md and unknown.md."""
+    UNKNOWN_PAGE.write_text(with_remedies(UNKNOWN_PAGE.read_text("utf-8")), encoding="utf-8")
+    VERDICTS.write_text(with_kinds(VERDICTS.read_text("utf-8")), encoding="utf-8")
     PAGE.write_text(page(), encoding="utf-8")
     print(f"wrote {PAGE.relative_to(ROOT)}")
 
 
-def with_rules(text: str) -> str:
-    """Return verdicts.md with its tables of observations renewed from the judge's rules."""
-    invalid = [(kind, rule.meaning, _explanations(rule)) for kind, rule in RULES.items() if rule.effect == INVALID]
-    groups = _grouped((kind, _explanations(rule)) for kind, rule in RULES.items() if rule.effect != INVALID)
-    others = [(why, _with_effect(kinds, UNKNOWN), _with_effect(kinds, NOTED)) for why, kinds in sorted(groups)]
-    return _with_table(_with_table(text, _INVALID_HEAD, invalid), _OTHERS_HEAD, others)
+def with_kinds(text: str) -> str:
+    """Return verdicts.md with its tables renewed from the table of kinds."""
+    kinds = sorted(KINDS.items(), key=lambda item: (list(Question).index(item[1].question), item[0].lower()))
+    of_checks = [(name, kind.meaning) for name, kind in kinds if not kind.is_observation]
+    text = _with_table(text, ("Kind", "Meaning"), of_checks)
+    for effect, title in ((INVALID, "INVALID"), (UNKNOWN, "UNKNOWN"), (NOTED, "Noted")):
+        rows = [(name, kind.meaning, _explanations(kind)) for name, kind in kinds if kind.effect == effect]
+        text = _with_table(text, (title, "What was observed", "Explained by"), rows)
+    return text
 
 
-def _explanations(rule: Rule) -> str:
-    fault = f"a {_names(rule.causes)} fault" if rule.causes else "a fault"
-    return ", ".join([f"`{name}`" for name in rule.tolerances] + [fault] * rule.by_fault) or "nothing"
+def with_remedies(text: str) -> str:
+    """Return unknown.md with its table renewed from the table of kinds."""
+    steps = {name: default_next_step(name, UNKNOWN) for name, kind in sorted(KINDS.items()) if kind.can_be_unknown}
+    rows = [(name, f"{step[0].upper()}{step[1:]}.") for name, step in steps.items()]
+    return _with_table(text, ("Kind", "What to do"), rows)
 
 
-def _with_effect(kinds: Iterable[str], effect: str) -> str:
-    return ", ".join(kind for kind in kinds if RULES[kind].effect == effect)
+def _explanations(kind: Kind) -> str:
+    fault = f"a {_names(kind.fault_kinds)} fault" if kind.fault_kinds else "a fault"
+    return ", ".join([f"`{name}`" for name in kind.tolerances] + [fault] * kind.by_fault) or "nothing"
 
 
-def _with_table(text: str, head: str, rows: Iterable[Iterable[str]]) -> str:
+def _with_table(text: str, columns: Sequence[str], rows: Iterable[Iterable[str]]) -> str:
+    head = f"| {' | '.join(columns)} |\n{'|---' * len(columns)}|\n"
     before, _, rest = text.partition(head)
     return before + head + "".join(f"| {' | '.join(row)} |\n" for row in rows) + rest[rest.index("\n\n") + 1 :]
 

@@ -74,7 +74,7 @@ MOVED = {
     "swarmproof.judge._older_objects": "swarmproof.judge.data.older_data",
     "swarmproof.judge._overwritten_writes": "swarmproof.judge.data.overwritten_writes",
     "swarmproof.judge._reach": "swarmproof.judge.traffic.reach",
-    "swarmproof.judge._rules": "swarmproof.judge.observations.rules",
+    "swarmproof.judge._rules": "swarmproof.judge.observations.tolerances",
     "swarmproof.judge._shared_keys": "swarmproof.judge.data.shared_keys",
     "swarmproof.judge._tolerance_subjects": "swarmproof.judge.observations.tolerance_subjects",
     "swarmproof.judge.appends": "swarmproof.judge.order.appends",

@@ -8,15 +8,10 @@ from typing import Any, Final
 from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.kinds import (
-    DEATHS,
+    FAULTS,
     NOTHING_EXAMINED,
-    REJECTED_REPLIES,
-    SYMPTOMS,
-    TOLERATED,
-    UNREACHED_FILES,
-    default_next_step,
 )
-from swarmproof.judge.observations.rules import GENERATOR_TROUBLE, LAG, NO_CONNECTION, RULES
+from swarmproof.judge.kinds.table import KINDS, default_next_step, kind_of
 from swarmproof.judge.questions import (
     DATA,
     FAILING,
@@ -139,10 +134,12 @@ def _completed(findings: Iterable[Finding]) -> Iterator[Finding]:
 def _importance(finding: Finding) -> tuple[int, ...]:
     if finding.effect == VALID:
         return finding.rank, not finding.examined, _ORDER_OF_PASSES.index(finding.question)
-    # Lag only distorts times, so another flaw of the test, such as users that never connected, matters more.
-    is_lag = (finding.kind, finding.subject) == (GENERATOR_TROUBLE, LAG)
-    # A fault that spared some files only limits a pass. Nothing else follows from it.
-    return finding.rank, finding.kind == UNREACHED_FILES, _ORDER.index(finding.question), is_lag
+    # Distorted times matter less than another flaw of the test, such as users that never connected.
+    return finding.rank, kind_of(finding.kind).is_minor, _ORDER.index(finding.question), _only_distorts_times(finding)
+
+
+def _only_distorts_times(finding: Finding) -> bool:
+    return finding.subject in kind_of(finding.kind).timing_subjects
 
 
 def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
@@ -152,28 +149,28 @@ def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
         return Answer(question, Value.UNKNOWN if is_open else Value.NO, about[0].sentence, about)
     passed = next((finding for finding in about if finding.effect == VALID and finding.examined), None)
     if passed is None:
-        has_faults = question == RECOVERY and any(finding.check == "faults" for finding in findings)
+        has_faults = question == RECOVERY and any(finding.check == FAULTS for finding in findings)
         why = "no recovery from a fault was checked" if has_faults else _NOT_ASKED[question]
-        tolerated = (finding.sentence for finding in about if finding.kind == TOLERATED)
+        tolerated = (finding.sentence for finding in about if kind_of(finding.kind).waives_question)
         return Answer(question, Value.NOT_ASKED, next(tolerated, why), about)
     if any(_undermines(finding, question) for finding in findings):
         return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test was not sound", about)
-    if rejected := next((finding for finding in about if finding.kind == REJECTED_REPLIES), None):
+    if rejected := next((finding for finding in about if kind_of(finding.kind).leaves_answer_open), None):
         return Answer(question, Value.UNKNOWN, rejected.sentence, about)
     return Answer(question, Value.YES, passed.sentence, about)
 
 
 def _undermines(finding: Finding, question: Question) -> bool:
     """An unsound test leaves every pass open, except that lag changes no count of writes."""
-    is_harmless = question == DATA and (finding.kind, finding.subject) == (GENERATOR_TROUBLE, LAG)
+    is_harmless = question == DATA and _only_distorts_times(finding)
     return finding.question == TEST and finding.effect in FAILING and not is_harmless
 
 
 def _by_cause(findings: Sequence[Finding]) -> tuple[Finding, ...]:
     """Put each symptom under its cause, which is at least as bad. This changes no answer."""
-    places = {kind: place for place, kind in enumerate(SYMPTOMS)}
+    places = {name: place for place, (name, kind) in enumerate(KINDS.items()) if kind.causes}
     groups: dict[Finding, list[Finding]] = {}
-    for finding in sorted(findings, key=lambda finding: (finding.rank, places.get(finding.kind, len(places)))):
+    for finding in sorted(findings, key=lambda finding: (finding.rank, places.get(finding.kind, len(KINDS)))):
         if cause := next((cause for cause in groups if _follows_from(finding, cause)), None):
             groups[cause].append(finding)
         else:
@@ -186,11 +183,13 @@ def _follows_from(finding: Finding, cause: Finding) -> bool:
         return False
     if finding.kind == cause.kind:  # two checks have seen the same thing
         subjects = {finding.subject, cause.subject} - {""}
-        is_general = finding.effect == UNKNOWN and finding.kind in RULES  # such as a load that tested no invariant
+        is_general = (
+            finding.effect == UNKNOWN and kind_of(finding.kind).is_observation
+        )  # such as a load that tested no invariant
         return finding.check != cause.check and (is_general or len(subjects) < 2) and not finding.loss
     if finding.effect == INVALID and finding.question in (REPLIES, DATA) and cause.question != DATA:
         return False  # no outage excuses a wrong result
     # A remedy of its own, such as a login for the reader, shows a cause of its own, unless nothing was reached.
     has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
-    is_separate = has_remedy and finding.question in (REPLIES, DATA) and cause.kind not in (*DEATHS, NO_CONNECTION)
-    return finding.kind in SYMPTOMS.get(cause.kind, ()) and not is_separate
+    is_separate = has_remedy and finding.question in (REPLIES, DATA) and not kind_of(cause.kind).stops_all_requests
+    return finding.kind in kind_of(cause.kind).causes and not is_separate

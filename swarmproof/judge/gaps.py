@@ -13,8 +13,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
-from swarmproof.judge.kinds import INJECTED_STATUS, SHARED_KEYS
-from swarmproof.judge.observations.rules import LOST_WORKER
+from swarmproof.judge.kinds import INJECTED_STATUS, LOST_WORKER, SHARED_KEYS
 from swarmproof.judge.questions import MISSED
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.judge.weighing import A_VIOLATION, ANY_RESULT, Doubt, stating

@@ -34,8 +34,8 @@ from swarmproof.judge.claims import (
 )
 from swarmproof.judge.data.loss_times import with_loss_times
 from swarmproof.judge.history import read_history
+from swarmproof.judge.kinds import LOST_WORKER
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import LOST_WORKER
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
 from swarmproof.judge.weighing import Doubt, weigh

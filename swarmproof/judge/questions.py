@@ -63,7 +63,7 @@ class Finding:
     """One thing that a run established about one question."""
 
     question: Question
-    #: A key of `kinds.KINDS` or `rules.RULES`, or the name of a plugin's check.
+    #: A key of `KINDS`, or the name of a plugin's check.
     kind: str
     #: The ledger, request name, service or file that it concerns, if any.
     subject: str

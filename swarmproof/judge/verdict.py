@@ -13,7 +13,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.listing import name_some
 from swarmproof.judge.answers import Decision, decide, harness_error
 from swarmproof.judge.kinds import INVARIANT as INVARIANT  # noqa: PLC0414
-from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
+from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.questions import HARNESS_ERROR, Finding, Question
 from swarmproof.judge.questions import INVALID as INVALID  # noqa: PLC0414
 from swarmproof.judge.questions import MISSED as MISSED  # noqa: PLC0414
@@ -120,7 +120,7 @@ class Ruling:
     @property
     def sentence(self) -> str:
         """The text with the count and the time."""
-        details = [f"{grouped(self.count)} {RULES.get(self.kind, DEFAULT_RULE).unit}"] if self.count > 1 else []
+        details = [f"{grouped(self.count)} {kind_of_observation(self.kind).unit}"] if self.count > 1 else []
         if self.from_s is not None:
             is_moment = self.to_s in (None, self.from_s)
             details.append(f"at {self.from_s:g} s" if is_moment else f"from {self.from_s:g} s to {self.to_s:g} s")

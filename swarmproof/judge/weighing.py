@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.advice import Advised
 from swarmproof.core.listing import and_more, name_some, some_clauses
-from swarmproof.judge.kinds import DEFAULT_KIND, DUPLICATES, KINDS, LOST_WRITES, TOLERATED, UNREAD_DATA
-from swarmproof.judge.observations.rules import DEFAULT_RULE, RULES
+from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES, TOLERATED, UNREAD_DATA
+from swarmproof.judge.kinds.table import kind_of_check, kind_of_observation
 from swarmproof.judge.questions import (
     DATA,
     EFFECTS,
@@ -147,7 +147,7 @@ def _without_proof(check: "Check") -> "Check":
 def _question_of(check: "Check") -> Question:
     if check.question is not None:
         return Question(check.question)
-    return DATA if "acknowledged_writes" in check.evidence else KINDS.get(check.kind, DEFAULT_KIND).question
+    return DATA if "acknowledged_writes" in check.evidence else kind_of_check(check.kind).question
 
 
 def _main_finding(check: "Check") -> Finding:
@@ -176,7 +176,7 @@ def _completed(finding: Finding, check: "Check") -> Finding:
     if finding.effect != VALID:
         of_store = (check.explanation or {}).get("next_step", "") if finding.effect == INVALID else ""
         return replace(finding, next_step=of_store or finding.next_step)
-    rules = (RULES.get(ruling.kind, DEFAULT_RULE) for ruling in check.rulings if ruling.effect == EXPLAINED)
+    rules = (kind_of_observation(ruling.kind) for ruling in check.rulings if ruling.effect == EXPLAINED)
     if any(rule.is_always_listed and not rule.by_fault for rule in rules):
         return replace(finding, kind=TOLERATED)
     return replace(finding, examined=int(check.examined.operations)) if check.examined else finding
@@ -201,7 +201,7 @@ def _of_rulings(check: "Check", rulings: Iterable["Ruling"]) -> list[Finding]:
     for (kind, effect), (first, *others) in groups.items():
         sentence = replace(first, text=Advised.of(first.text, first.next_step).sentence).sentence
         sentence += and_more(len(others), before=", ", after=" of this kind")
-        rule = RULES.get(kind, DEFAULT_RULE)
+        rule = kind_of_observation(kind)
         if others and rule.names_subjects:
             sentence += f" ({name_some([ruling.subject for ruling in others])})"
         found.append(Finding(rule.question, kind, first.subject, effect, sentence, first.next_step, check.name))

@@ -18,8 +18,7 @@ from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
-from swarmproof.judge.kinds import NEVER_WORKED
-from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_FAILOVER
+from swarmproof.judge.kinds import LATE_RECOVERY, NEVER_WORKED, NO_FAILOVER
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.phases import DEADLINE, FAULTS

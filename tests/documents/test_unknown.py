@@ -4,20 +4,18 @@ import re
 
 import pytest
 
-from swarmproof.judge.kinds import KINDS
-from swarmproof.judge.observations.rules import RULES
-from swarmproof.judge.questions import UNKNOWN
+from scripts import reference
+from swarmproof.judge.kinds.table import KINDS
 from tests.support.processes import ROOT
 
 PAGE = (ROOT / "docs/reference/unknown.md").read_text(encoding="utf-8")
-#: The message and the kinds of each row that has a remedy. Headers end without a full stop.
-ROWS = re.findall(r"^\| (.+) \| (.+) \| .+\. \|$", PAGE, re.MULTILINE)
+#: The messages and the kinds of each entry that gives advice on particular messages.
+ROWS = re.findall(r"^- \*\*(.+)\*\* \((.+?)\)\. ", PAGE, re.MULTILINE)
 
 
 def test_exactly_the_kinds_that_can_be_unknown_have_a_remedy() -> None:
-    of_checks = {name for name, kind in KINDS.items() if kind.if_unknown}
-    of_observations = {name for name, rule in RULES.items() if rule.effect == UNKNOWN}
-    assert {kind for _, kinds in ROWS for kind in kinds.split(", ")} == of_checks | of_observations
+    assert reference.with_remedies(PAGE) == PAGE, "run `python -m scripts.reference`"
+    assert [name for _, names in ROWS for name in names.split(", ") if not KINDS[name].can_be_unknown] == []
 
 
 @pytest.mark.further

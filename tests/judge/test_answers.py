@@ -16,8 +16,8 @@ from swarmproof.judge import judge
 from swarmproof.judge.answers import decide
 from swarmproof.judge.case import Case
 from swarmproof.judge.judging import CHECKS, verdict_of
-from swarmproof.judge.kinds import KINDS, LOST_WRITES, SYMPTOMS
-from swarmproof.judge.observations.rules import LASTING_OUTAGE, RULES
+from swarmproof.judge.kinds import LASTING_OUTAGE, LOST_WRITES
+from swarmproof.judge.kinds.table import KINDS
 from swarmproof.judge.questions import DATA, EFFECTS, FAILING, RECOVERY, REPLIES, TEST, Finding, Question
 from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import Check, Examined, Ruling, Verdict
@@ -37,7 +37,12 @@ SOURCE = Path(swarmproof.__file__).parent
 FINDINGS = st.builds(
     Finding,
     st.sampled_from(Question),
-    st.sampled_from([*SYMPTOMS, *KINDS, "a plugin's"]),
+    st.sampled_from(
+        [
+            *(name for name, kind in KINDS.items() if kind.causes or not (kind.effect or kind.leaves_answer_open)),
+            "a plugin's",
+        ]
+    ),
     st.sampled_from(["", "a", "b"]),
     st.sampled_from([*EFFECTS, "valid", "valid"]),
     st.just("it happened"),
@@ -98,12 +103,11 @@ def test_only_one_module_changes_a_verdict_and_only_one_chooses_the_exit_code():
 def test_every_kind_has_a_question_and_a_short_next_step():
     of_workloads = {name for spec in installed().values() for names in spec.claims.values() for name in names}
     assert of_workloads | {check.__globals__["NAME"] for check in CHECKS} <= KINDS.keys()
-    assert not KINDS.keys() & RULES.keys()
-    assert set(SYMPTOMS).union(*SYMPTOMS.values()) <= {*KINDS, *RULES}
-    assert all(isinstance(kind.question, Question) for kind in (*KINDS.values(), *RULES.values()))
-    steps = {name: [rule.next_step] for name, rule in RULES.items() if rule.effect in FAILING}
-    steps |= {name: [kind.if_failed, kind.if_unknown] for name, kind in KINDS.items()}
-    assert {name for name in steps if not any(steps[name])} == {"generator", "load", "records", "observations"}
+    assert {name for kind in KINDS.values() for name in kind.causes} <= KINDS.keys()
+    assert all(isinstance(kind.question, Question) and kind.meaning for kind in KINDS.values())
+    steps = {name: [kind.remedy, kind.remedy_if_unknown] for name, kind in KINDS.items() if kind.effect != "noted"}
+    passes = {"generator", "load", "records", "observations", "tolerated", "rejected replies"}
+    assert {name for name in steps if not any(steps[name])} == {*passes, "other observation"}
     assert all(all(steps[name]) for name in of_workloads)
     assert not [step for listed in steps.values() for step in listed if len(step) > 110]
 
@@ -174,7 +178,7 @@ def test_a_loss_in_a_deploy_has_another_next_step_than_one_in_a_restart(tmp_path
     append_fault(shop.run, FaultRecord(1, "restart", "app", took_effect=True, deploy=Deploy("app", changes), **times))
     shop.read("a")
     finding = shop.judge().decision.problems[0]
-    assert (finding.loss.lost, finding.next_step != KINDS[LOST_WRITES].if_failed) == (1, bool(changes))
+    assert (finding.loss.lost, finding.next_step != KINDS[LOST_WRITES].remedy) == (1, bool(changes))
 
 
 def test_a_loss_without_a_fault_is_not_blamed_on_syncing(tmp_path):
@@ -184,7 +188,7 @@ def test_a_loss_without_a_fault_is_not_blamed_on_syncing(tmp_path):
     shop.read("a")
     finding = shop.judge().decision.problems[0]
     assert (finding.kind, finding.loss.lost) == (LOST_WRITES, 1)
-    assert finding.next_step not in ("", KINDS[LOST_WRITES].if_failed)
+    assert finding.next_step not in ("", KINDS[LOST_WRITES].remedy)
 
 
 def test_advice_stays_apart_from_its_sentence_through_the_records(tmp_path):

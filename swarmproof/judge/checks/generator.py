@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.advice import Advised
 from swarmproof.judge.checks.performance.evidence import blocked_text
-from swarmproof.judge.observations.rules import (
+from swarmproof.judge.kinds import (
     GENERATOR_TROUBLE,
     LAG,
     LOST_WORKER,

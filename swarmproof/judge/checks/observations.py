@@ -11,8 +11,8 @@ from swarmproof.judge.checks.availability import services
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.checks.performance.thresholds import limited_failures
 from swarmproof.judge.holding import only_holds
+from swarmproof.judge.kinds import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN, LatencyStore

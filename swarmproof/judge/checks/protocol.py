@@ -15,7 +15,6 @@ from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.holding import combined, only_holds
 from swarmproof.judge.kinds import REJECTED_REPLIES
-from swarmproof.judge.observations.rules import NARROW_IDS
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -28,7 +27,7 @@ from swarmproof.records.measurements.violations import (
     WITHOUT_SETUP,
     Violation,
 )
-from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, SETUP_REMEDY, UNRETURNED_IDS
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, NARROW_IDS, SETUP_REMEDY, UNRETURNED_IDS
 
 NAME = "protocol"
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.judge.case import Case
-from swarmproof.judge.observations.rules import UNFINISHED_RUN
+from swarmproof.judge.kinds import UNFINISHED_RUN
 from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation
 from swarmproof.records.run.phases import TERMINATED

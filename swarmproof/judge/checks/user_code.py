@@ -16,9 +16,9 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.checks.load.failed_load import FailedLoad
-from swarmproof.judge.kinds import NEVER_WORKED
+from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION, UNPROVEN_RECOVERY
+from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import NO_CONNECTION, RULES, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.judge.weighing import stating
@@ -124,7 +124,7 @@ def _violating_outages(case: Case, accounting: Accounting) -> set[range]:
     return {
         range(outage.from_ns // NS_PER_S, outage.to_ns // NS_PER_S + 2)  # the users take a moment to stop
         for outage in of_impacts(case)
-        if outage.from_ns and outage.to_ns and RULES[outage.kind].effect == INVALID
+        if outage.from_ns and outage.to_ns and kind_of_observation(outage.kind).effect == INVALID
         if not accounting.explanation(outage)
     }
 

@@ -8,8 +8,10 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.observations.rules import DEFAULT_RULE, NOTED, RULES, Rule, Tolerance, parse_tolerance
-from swarmproof.judge.questions import EXPLAINED
+from swarmproof.judge.kinds.row import Kind
+from swarmproof.judge.kinds.table import kind_of_observation
+from swarmproof.judge.observations.tolerances import Tolerance, parse_tolerance
+from swarmproof.judge.questions import EXPLAINED, NOTED
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Ruling
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
@@ -39,11 +41,11 @@ class Accounting:
         begin = fault.requested_ns // NS_PER_S * NS_PER_S  # many observations are only known by their second
         return begin, self._case.deadlines[fault].at_ns
 
-    def _possible_causes(self, observation: Observation, rule: Rule, at_ns: int) -> Sequence[FaultPeriod]:
+    def _possible_causes(self, observation: Observation, kind: Kind, at_ns: int) -> Sequence[FaultPeriod]:
         """A deploy does not explain the failure of a version that it has started. Another fault may."""
         case, subject = self._case, observation.subject
-        if rule.causes:
-            return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.kind in rule.causes]
+        if kind.fault_kinds:
+            return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.kind in kind.fault_kinds]
         if observation.kind not in (RESTART, UNHEALTHY):
             return case.fault_periods
         services = self.services_of(subject)
@@ -71,10 +73,10 @@ class Accounting:
 
     def fault_behind(self, observation: Observation) -> FaultPeriod | None:
         """Return the fault that explains an observation, if one does."""
-        rule, from_ns = RULES.get(observation.kind, DEFAULT_RULE), observation.from_ns
-        if rule.by_fault and from_ns is not None:
+        kind, from_ns = kind_of_observation(observation.kind), observation.from_ns
+        if kind.by_fault and from_ns is not None:
             to_ns = from_ns if observation.to_ns is None else observation.to_ns
-            faults = self._possible_causes(observation, rule, from_ns)
+            faults = self._possible_causes(observation, kind, from_ns)
             windows = self.windows if faults is self._case.fault_periods else self._windows_of(faults)
             if any(begin <= from_ns <= end and to_ns <= end for begin, end, _ in windows):
                 return self._likeliest(faults, observation.subject, from_ns)
@@ -84,9 +86,9 @@ class Accounting:
         """Return what explains an observation, such as "the fault kill db"; "" if nothing does."""
         if fault := self.fault_behind(observation):
             return f"the fault {fault.title}"
-        rule = RULES.get(observation.kind, DEFAULT_RULE)
+        kind = kind_of_observation(observation.kind)
         for tolerance in self.tolerances:
-            if tolerance.name in rule.tolerances and tolerance.subject in (None, observation.subject):
+            if tolerance.name in kind.tolerances and tolerance.subject in (None, observation.subject):
                 return f"the tolerance {tolerance}"
         return ""
 
@@ -99,7 +101,7 @@ class Accounting:
         return sorted(rulings, key=lambda ruling: _WORST_FIRST.index(ruling.effect))
 
     def _ruling(self, group: Sequence[Observation], explanation: str) -> Ruling:
-        first, rule = group[0], RULES.get(group[0].kind, DEFAULT_RULE)
+        first, kind = group[0], kind_of_observation(group[0].kind)
         times = [at for one in group for at in (one.from_ns, one.to_ns) if at is not None]
         if first.kind in (REMOVED_POD, UNRECOVERED) and (end_ns := self._case.info.load.end_ns):
             # Services are watched and probed after the load, which would give one outage several ends.
@@ -109,11 +111,11 @@ class Accounting:
             first.kind,
             first.subject,
             first.text,
-            EXPLAINED if explanation else rule.effect,
+            EXPLAINED if explanation else kind.effect or UNKNOWN,
             explained_by=explanation,
             count=sum(one.count for one in group),
             from_s=round(max(0.0, self._case.seconds(min(times))), 1) if times else None,
             to_s=round(max(0.0, self._case.seconds(max(times))), 1) if times else None,
-            is_listed=not explanation or rule.is_always_listed,
+            is_listed=not explanation or kind.is_always_listed,
             next_step=first.next_step or Advised.of(first.text).next_step,
         )

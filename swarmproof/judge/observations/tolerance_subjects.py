@@ -4,7 +4,8 @@ import difflib
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from swarmproof.judge.observations.rules import OVERLOAD, Tolerance
+from swarmproof.judge.kinds import OVERLOAD
+from swarmproof.judge.observations.tolerances import Tolerance
 
 OF_SERVICES: Final = ("restarts", "exits", "unhealthy", "elections", "children")
 #: `overload` may name a service too.

@@ -33,3 +33,7 @@ _NO_SETUP: Final = "users reconnected without repeating the requests of on_start
 SETUP_REMEDY: Final = Advised(
     _NO_SETUP, "move those requests from on_start to on_connect", in_full=f"{_NO_SETUP} (send them in on_connect)"
 )
+
+
+#: The next step after `UNRETURNED_IDS`.
+NARROW_IDS: Final = "if the server keeps ids in 32 bits, set id_bits = 31 in the user class; otherwise see its log"

@@ -1,6 +1,6 @@
 """Abnormal things that a run observed.
 
-`swarmproof.judge.observations.rules` decides what each kind means for the verdict.
+`swarmproof.judge.kinds.table` decides what each kind means for the verdict.
 
 Whoever notices one reports it in one of three ways:
 
@@ -32,7 +32,7 @@ _writing = threading.Lock()
 class Observation:
     """One abnormal event or period, or `count` like ones."""
 
-    #: A key of `judge.observations.rules.RULES`. Any other kind makes the run UNKNOWN.
+    #: A key of `judge.kinds.table.KINDS`. Any other kind makes the run UNKNOWN.
     kind: str
     #: What it concerns, as a tolerance names it: a request name, a service, a ledger or a file.
     subject: str

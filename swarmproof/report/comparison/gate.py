@@ -31,8 +31,9 @@ from swarmproof.judge.checks.performance.limit_names import (
 )
 from swarmproof.judge.checks.performance.limits import ANY_PERCENTILE, RECOVERY, SUBJECT, Stretch, percent_of
 from swarmproof.judge.checks.performance.measuring import metric_figure
-from swarmproof.judge.observations.rules import FAILED_REQUESTS, NOTED
+from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.outages.recovery import SECONDS
+from swarmproof.judge.questions import NOTED
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison import variation

@@ -6,7 +6,7 @@ from typing import Final
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import only_holds
-from swarmproof.judge.observations.rules import FAILED_CLASS, FAILED_NAME
+from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.run.faults import FaultRecord

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
-from swarmproof.judge.observations.rules import FAILED_REQUESTS
+from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.contents import Contents

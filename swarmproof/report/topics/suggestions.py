@@ -7,7 +7,8 @@ from typing import Final
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
-from swarmproof.judge.observations.rules import DEFAULT_RULE, FAILED_REQUESTS, RULES
+from swarmproof.judge.kinds import FAILED_REQUESTS
+from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.questions import DATA
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.recovery import injected, recovery_time
@@ -28,11 +29,11 @@ def suggestion(contents: Contents, decision: Decision) -> str:
 
 
 def _for_observation(finding: Finding) -> str:
-    rule = RULES.get(finding.kind, DEFAULT_RULE)
-    if step := finding.next_step or rule.next_step:
+    kind = kind_of_observation(finding.kind)
+    if step := finding.next_step or kind.remedy:
         return step
-    if rule.tolerances:
-        return f"find the cause, or add --tolerate {rule.tolerances[0]} if that is expected"
+    if kind.tolerances:
+        return f"find the cause, or add --tolerate {kind.tolerances[0]} if that is expected"
     return "find the cause if that is unexpected; it does not fail the run"
 
 

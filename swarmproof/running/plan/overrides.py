@@ -8,7 +8,7 @@ from pydantic import ValidationError
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.judge.checks.performance.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.claims import known_claims
-from swarmproof.judge.observations.rules import parse_tolerance
+from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.load.fleet.startup.plan_options import read_options
 from swarmproof.records.periods import parse_duration_s, parse_load_rate
 from swarmproof.running.plan.errors import PlacedError, PlanError

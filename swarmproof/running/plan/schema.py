@@ -27,8 +27,8 @@ from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.variants import use_of
 from swarmproof.judge.checks.performance.limits import MEMORY, Limit, limit_table, read_limit, split_limit
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
-from swarmproof.judge.observations.rules import parse_tolerance
 from swarmproof.judge.observations.tolerance_subjects import OF_SERVICES, unknown_subjects
+from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.run_info import EvidenceBounds
 from swarmproof.records.workloads import installed
 from swarmproof.running.plan.errors import PlacedError, PlanError, refuse_booleans_as_numbers, sentence_for

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.observations.rules import NOTED
+from swarmproof.judge.questions import NOTED
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.result import headline_of

@@ -14,7 +14,7 @@ from typing import Final
 
 from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.observations.rules import parse_tolerance
+from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END, in_one_line

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from swarmproof import run_plan
-from swarmproof.judge.observations.rules import LASTING_OUTAGE, OPEN_OUTAGE
+from swarmproof.judge.kinds import LASTING_OUTAGE, OPEN_OUTAGE
 
 VISITOR = """
 from locust import constant, task

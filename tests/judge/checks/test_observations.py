@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 
 from swarmproof.judge import judge, judge_file
 from swarmproof.judge.exports import write_export
-from swarmproof.judge.observations.rules import RULES, parse_tolerance, tolerance_names
+from swarmproof.judge.kinds.table import KINDS
+from swarmproof.judge.observations.tolerances import parse_tolerance, tolerance_names
 from swarmproof.records.measurements.evidence import KINDS_KEPT, Evidence
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.faults import append_fault
@@ -44,22 +45,22 @@ def test_a_kind_without_a_rule_makes_the_run_unknown_whoever_reports_it(tmp_path
 
 
 @pytest.mark.sample(17)
-@pytest.mark.parametrize("kind", RULES)
+@pytest.mark.parametrize("kind", [name for name, kind in KINDS.items() if kind.is_observation])
 @pytest.mark.parametrize(("from_s", "to_s", "is_within"), [(2.5, 4, True), (0.5, 3, False), (3, 60, False)])
 def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, kind, from_s, to_s, is_within):
     run = a_run(tmp_path, answered())
     append_fault(run, fault(1, 2.0, NOW))
     append_observation(run, Observation(kind, "x", "it happened", NOW + int(from_s * S), NOW + int(to_s * S)))
     (found,) = [one for one in judge(run).to_json()["observations"] if one["subject"] == "x"]
-    rule = RULES[kind]
-    could_cause_it = rule.by_fault and (not rule.causes or "kill" in rule.causes)
+    rule = KINDS[kind]
+    could_cause_it = rule.by_fault and (not rule.fault_kinds or "kill" in rule.fault_kinds)
     assert found["effect"] == ("explained" if is_within and could_cause_it else rule.effect)
 
 
 @pytest.mark.sample(6)
-@pytest.mark.parametrize("kind", RULES)
+@pytest.mark.parametrize("kind", [name for name, kind in KINDS.items() if kind.is_observation])
 def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind):
-    rule, run = RULES[kind], a_run(tmp_path, answered())
+    rule, run = KINDS[kind], a_run(tmp_path, answered())
     append_observation(run, Observation(kind, "mine", "it happened"))
     run.update_json("run.json", {"tolerate": [f"{name}{{other}}" for name in tolerance_names()]})
     verdict = judge(run)

@@ -7,7 +7,7 @@ import gevent
 import pytest
 
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
-from swarmproof.judge.observations.rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
+from swarmproof.judge.kinds import OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.outages.incidents import Incident
 from swarmproof.load.fleet.recording.destinations import Destinations
 from swarmproof.load.fleet.recording.observers import observing

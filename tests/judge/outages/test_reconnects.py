@@ -10,8 +10,8 @@ from swarmproof.judge.checks import invariants, protocol
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
-from swarmproof.judge.kinds import UNREACHED_FILES, default_next_step
-from swarmproof.judge.observations.rules import NO_CONNECTION, NO_SUCCESS
+from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, UNREACHED_FILES
+from swarmproof.judge.kinds.table import default_next_step
 from swarmproof.judge.outages.ending import awaited
 from swarmproof.judge.questions import DATA, REPLIES, TEST, Finding
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID

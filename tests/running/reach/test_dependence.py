@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.judge.observations.rules import NO_FAILOVER
+from swarmproof.judge.kinds import NO_FAILOVER
 from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover
 from swarmproof.records.run.traffic import Listener, Traffic
 from swarmproof.records.run_directory import RunDirectory

@@ -18,7 +18,8 @@ from swarmproof.judge.checks.availability.queued_messages import queued_at
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.history import Ints
 from swarmproof.judge.holding import combined, holding_classes, open_before
-from swarmproof.judge.kinds import UNREACHED_FILES, default_next_step
+from swarmproof.judge.kinds import UNREACHED_FILES
+from swarmproof.judge.kinds.table import default_next_step
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
 from swarmproof.judge.weighing import stating

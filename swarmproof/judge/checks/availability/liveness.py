@@ -24,8 +24,8 @@ from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.holding import only_holds
+from swarmproof.judge.kinds import LATE_RECOVERY, NO_FAILOVER, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import LATE_RECOVERY, NO_FAILOVER, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import (

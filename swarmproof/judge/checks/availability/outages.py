@@ -12,8 +12,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.reconnections import reconnections
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
-from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import (
+from swarmproof.judge.kinds import (
     FAILED_REQUESTS,
     LASTING_OUTAGE,
     LATE_RECOVERY,
@@ -23,6 +22,7 @@ from swarmproof.judge.observations.rules import (
     SILENCE,
     UNPROVEN_RECOVERY,
 )
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED

@@ -7,7 +7,7 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.intervals import joined
 from swarmproof.judge.case import Case
 from swarmproof.judge.holding import holding_classes, peak_open, reconnected_in
-from swarmproof.judge.observations.rules import UNPROVEN_RECOVERY
+from swarmproof.judge.kinds import UNPROVEN_RECOVERY
 from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
 

@@ -12,8 +12,9 @@ from typing import Final
 from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import NOTED, RULES
+from swarmproof.judge.questions import NOTED
 from swarmproof.judge.verdict import VALID, Check
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.observations import Observation
@@ -65,7 +66,9 @@ def check(case: Case) -> Check | None:
     found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
     if not found:
         return None
-    deciding = [one for one in found if RULES[one.kind].effect != NOTED and not accounting.explanation(one)]
+    deciding = [
+        one for one in found if kind_of_observation(one.kind).effect != NOTED and not accounting.explanation(one)
+    ]
     evidence = {"ended_before_deadline": set(map(type, deciding)) == {_BeforeDeadline}}
     reason = "no service was down or unhealthy without an explanation"
     return Check(NAME, VALID, reason, evidence, observations=tuple(found))

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.observations.rules import OPEN_OUTAGE, UNANSWERED_REQUESTS
+from swarmproof.judge.kinds import OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import Abandoned, LatencyStore

@@ -13,7 +13,7 @@ import numpy as np
 from swarmproof.judge.case import Case
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.history import GET, NONE, STATUS_OK
-from swarmproof.judge.observations.rules import DIVERGED_NODES, INCOMPLETE_FINAL_STATE
+from swarmproof.judge.kinds import DIVERGED_NODES, INCOMPLETE_FINAL_STATE
 from swarmproof.judge.verdict import VALID, Check, plural
 from swarmproof.records.histories.events import TRANSACTION
 from swarmproof.records.histories.history import consumes, is_write

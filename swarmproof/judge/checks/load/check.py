@@ -19,7 +19,7 @@ from swarmproof.judge.checks.load.connections import connection_figures, observa
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.checks.load.nodes import Nodes
-from swarmproof.judge.observations.rules import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
+from swarmproof.judge.kinds import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
 from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.load_account import EndCause

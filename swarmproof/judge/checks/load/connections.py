@@ -9,7 +9,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import holding_classes, peak_open
-from swarmproof.judge.observations.rules import DROPPED_CONNECTION, NOT_HELD
+from swarmproof.judge.kinds import DROPPED_CONNECTION, NOT_HELD
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.connection_account import ConnectionAccount, DropCause
 from swarmproof.records.measurements.latency import FAILED, LatencyStore

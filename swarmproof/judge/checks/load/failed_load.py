@@ -13,23 +13,15 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad, classes_of
 from swarmproof.judge.checks.performance.thresholds import accepted_failures
 from swarmproof.judge.holding import holding_classes, only_holds
+from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME, NO_CONNECTION, NO_SUCCESS, OVERLOAD, UNANSWERED_REQUESTS
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import (
-    FAILED_CLASS,
-    FAILED_NAME,
-    NARROW_IDS,
-    NO_CONNECTION,
-    NO_SUCCESS,
-    OVERLOAD,
-    UNANSWERED_REQUESTS,
-)
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
-from swarmproof.records.run.load_kinds import REFUSED_CERTIFICATE, UNRETURNED_IDS
+from swarmproof.records.run.load_kinds import NARROW_IDS, REFUSED_CERTIFICATE, UNRETURNED_IDS
 from swarmproof.records.run.observations import Observation
 
 #: A request name that failed less often is a rare task or a one-off URL.

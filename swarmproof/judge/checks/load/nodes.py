@@ -7,8 +7,8 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad
+from swarmproof.judge.kinds import ABANDONED_NODE
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.observations.rules import ABANDONED_NODE
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.traffic.addresses import Addresses
 from swarmproof.judge.verdict import plural

@@ -25,8 +25,7 @@ from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, ME
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends
-from swarmproof.judge.kinds import RECOVERY_LIMIT
-from swarmproof.judge.observations.rules import WEAK_THRESHOLD
+from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
 from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
 from swarmproof.judge.weighing import stating
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds

@@ -9,7 +9,7 @@ from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
 from swarmproof.judge.checks.performance.limit_names import METRIC_PREFIX, why_merged
 from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, TOTALS, Limit, read_limit
-from swarmproof.judge.observations.rules import parse_tolerance
+from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.records.periods import parse_duration_s

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from importlib import resources
 from typing import Any, Final, NamedTuple
 
-from swarmproof.judge.observations.rules import OVERLOAD
+from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, some

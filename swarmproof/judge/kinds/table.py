@@ -1,0 +1,944 @@
+"""The table of all kinds of finding. A new kind is one row here, and the code that detects it.
+
+`python -m scripts.reference` generates the tables in docs/reference/verdicts.md and unknown.md from it.
+"""
+
+from typing import Final
+
+from swarmproof.judge import kinds
+from swarmproof.judge.kinds import OVERLOAD
+from swarmproof.judge.kinds.row import Kind
+from swarmproof.judge.questions import (
+    DATA,
+    HARNESS_ERROR,
+    INVALID,
+    LIMITS,
+    NOTED,
+    RECOVERY,
+    REPLIES,
+    TEST,
+    UNKNOWN,
+)
+from swarmproof.records.histories import ledgers
+from swarmproof.records.histories import resource_notes as resources
+from swarmproof.records.run import load_kinds as load
+from swarmproof.records.run import service_kinds as services
+from swarmproof.records.run.invariants import UNTESTED_INVARIANTS, WORKER_ONLY_STATE
+from swarmproof.records.run.observations import DAMAGED_RECORDS
+
+# The remedies that several kinds share.
+_RUN_LONGER: Final = "leave out the run time or raise it, so that the load outlasts the recovery deadline"
+_FIND_OUTAGE: Final = "see in the server's log why it still fails, or raise recovery_within_s if it is only slow"
+_READ_LOG: Final = "see in nodes/NAME/log why the service is down, or raise recovery_within_s if it is only slow"
+_FRESH_READS: Final = "read from the primary and past any cache, or add --tolerate stale"
+_READ_BACK: Final = "see in the server's log why the data could not be read back"
+_WRITE_AND_READ: Final = "make sure that writes succeed, and that every node answers the final reads"
+_DURABLE: Final = "acknowledge a write only after it is committed, synced and replicated"
+_ISOLATE: Final = "raise the isolation level, or set `claims` to what the store promises"
+_TRANSACT: Final = "run longer with more users, so that transactions commit and overlap"
+_EXAMPLE: Final = "look up the operations of the counterexample (--details) in the server's log"
+_SIMPLER: Final = "use more keys or fewer users, and write each value only once"
+_COMPARE_LINE: Final = "compare that line of the script with what the server returned"
+_FIX_LINE: Final = "fix that line of the script, or add --tolerate exceptions"
+
+# The groups of kinds in the column `causes`.
+#: Parts of the load that failed.
+_FAILED_PARTS: Final = frozenset({kinds.FAILED_CLASS, kinds.FAILED_NAME, kinds.STOPPED_USERS, kinds.FEWER_USERS})
+#: What stays unknown if nothing answers.
+_UNANSWERED: Final = kinds.NEVER_WORKED | {
+    kinds.UNREAD_DATA,
+    "protocol",
+    "durability",
+    "queue",
+    "set",
+    "counter",
+    kinds.DUPLICATES,
+}
+_OF_FAILURES: Final = (
+    _UNANSWERED
+    | _FAILED_PARTS
+    | (
+        {
+            kinds.FAILED_REQUESTS,
+            kinds.UNANSWERED_REQUESTS,
+            kinds.SILENCE,
+            ledgers.INDETERMINATE_WRITES,
+            ledgers.STALLED_LEDGER,
+        }
+        | {kinds.DROPPED_CONNECTION, kinds.NOT_HELD}
+        | {
+            kinds.NOTHING_EXAMINED,
+            resources.UNTRIED_RACE,
+            UNTESTED_INVARIANTS,
+            kinds.INCOMPLETE_FINAL_STATE,
+            load.ABORTED_LOAD,
+        }
+    )
+)
+_UNPROVEN: Final = frozenset({"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY})
+_OUTAGES: Final = frozenset({kinds.LASTING_OUTAGE, kinds.NO_RECOVERY, kinds.LATE_RECOVERY})
+_DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
+_OF_OUTAGES: Final = (
+    _DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {kinds.THRESHOLDS, kinds.RECOVERY_LIMIT, services.LATE_SERVICE}
+)
+_OF_DEATHS: Final = _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SCRIPT_EXCEPTION, kinds.FAULTS}
+
+KINDS: Final[dict[str, Kind]] = {
+    # The kinds that cause others. Their order matters: of two equally bad findings, the earlier kind is the cause.
+    kinds.UNFINISHED_RUN: Kind(
+        TEST,
+        "The run was killed, or is still in progress",
+        effect=UNKNOWN,
+        remedy="wait for the run to end, or run it again",
+        causes=_UNANSWERED | {DAMAGED_RECORDS},
+    ),
+    kinds.UNRECORDED_WORKER: Kind(
+        TEST,
+        "The records lack requests that Locust counted for a worker",
+        effect=UNKNOWN,
+        remedy="add `from swarmproof.fleet import extension` to the locustfile of every worker",
+        names_subjects=True,
+        causes=_UNANSWERED
+        | {kinds.NOTHING_EXAMINED, "targets", kinds.FAULTS, kinds.THRESHOLDS, kinds.GENERATOR_TROUBLE},
+    ),
+    kinds.UNRUNNABLE_TASK: Kind(
+        TEST,
+        "A task, `on_start` or `on_stop` has `async def` or `yield`, so Locust never ran it",
+        effect=UNKNOWN,
+        remedy="make it an ordinary function, without `async`, `await` or `yield`",
+        names_subjects=True,
+        causes={"protocol", kinds.NOTHING_EXAMINED, "targets", kinds.FAULTS},
+    ),
+    load.CUT_IDS: Kind(
+        TEST,
+        "The server of a custom protocol returned only the low bits of request ids",
+        effect=UNKNOWN,
+        remedy="set id_bits = 31 in the user class",
+        causes=_OF_FAILURES | _UNPROVEN | {kinds.FAULTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
+    ),
+    kinds.LOST_WORKER: Kind(
+        TEST,
+        "A worker died or was cut off, and did not return",
+        effect=UNKNOWN,
+        remedy="check the worker's log, memory and network, and run again",
+        causes={kinds.GENERATOR_TROUBLE},
+    ),
+    services.FAILED_RELAY: Kind(
+        TEST,
+        "The relay that carries the load into a Kubernetes cluster broke, stalled or was overloaded",
+        effect=UNKNOWN,
+        remedy="run again with less load or a steadier connection, or use workers in the cluster",
+        causes=_OF_OUTAGES | {load.FAILED_ASSERT, load.SCRIPT_EXCEPTION, kinds.FAULTS},
+    ),
+    "targets": Kind(
+        TEST,
+        "Whether the load reached the plan's targets",
+        remedy_if_unknown="point `host`, the script's URLs and any proxy at the plan's targets",
+        causes={kinds.FAULTS},
+    ),
+    "election": Kind(
+        RECOVERY,
+        "Whether another node led in time and took writes, under `election-test`",
+        remedy="see in the server's log why no other node took over, or raise --within",
+        remedy_if_unknown="fix what disturbed or ended the test (--details), and run it again",
+        causes=_UNPROVEN | {kinds.NO_FAILOVER},
+    ),
+    kinds.LOST_WRITES: Kind(
+        DATA,
+        "Acknowledged writes, edits or deletions are missing from the final reads",
+        remedy=_DURABLE,
+        causes={"linearizability", "sequential", "isolation", "bank", "long fork", kinds.DIVERGED_NODES},
+    ),
+    kinds.DUPLICATES: Kind(
+        DATA,
+        "Whether no write was applied twice",
+        remedy="make retried writes idempotent, as with a unique key",
+        remedy_if_unknown="add a task that reads",
+        causes={"linearizability", "sequential"},
+    ),
+    services.BROKEN_VERSION: Kind(
+        RECOVERY,
+        "In a new version every request failed, or every one of a name, even if a rollback cured that",
+        effect=INVALID,
+        remedy="look up the errors in the new version's log in nodes/, and fix it before you deploy it",
+        causes=_OF_OUTAGES | {services.RESTART, services.UNHEALTHY},
+    ),
+    services.EXIT: Kind(
+        RECOVERY,
+        "A service exited and stayed down",
+        effect=UNKNOWN,
+        tolerances=("exits",),
+        is_always_listed=True,
+        remedy="see in nodes/NAME/log why it exited, or add --tolerate exits",
+        causes=_OF_DEATHS,
+        stops_all_requests=True,
+    ),
+    services.FAILED_HEAL: Kind(
+        RECOVERY,
+        "A fault could not be healed as planned",
+        effect=UNKNOWN,
+        remedy="fix the cause of that error, or raise the target's ready_within if it only starts slowly",
+        causes=_OF_DEATHS,
+        stops_all_requests=True,
+    ),
+    services.UNHEALTHY_AT_END: Kind(
+        RECOVERY,
+        "At the end, a service fails its health or readiness check, keeps restarting, or has not rejoined its cluster",
+        effect=UNKNOWN,
+        tolerances=("unhealthy",),
+        is_always_listed=True,
+        remedy=_READ_LOG,
+        causes=_OF_DEATHS,
+        stops_all_requests=True,
+    ),
+    services.UNRECOVERED: Kind(
+        RECOVERY,
+        "An untolerated exit or ill health of a service outlasted the deadline",
+        effect=INVALID,
+        remedy=_READ_LOG,
+        causes=_OF_DEATHS,
+        stops_all_requests=True,
+    ),
+    kinds.LASTING_OUTAGE: Kind(
+        RECOVERY,
+        "An outage that lasted to the end, or a relapse after a fault, passed its deadline",
+        effect=INVALID,
+        tolerances=("unrecovered", OVERLOAD),
+        is_always_listed=True,
+        remedy=_FIND_OUTAGE,
+        causes=_OF_OUTAGES,
+    ),
+    kinds.LATE_RECOVERY: Kind(
+        RECOVERY,
+        "A request name worked again, but only after the deadline",
+        effect=INVALID,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        remedy="raise recovery_within_s if that is acceptable",
+        causes=_OF_OUTAGES,
+    ),
+    kinds.NO_RECOVERY: Kind(
+        RECOVERY,
+        "No success between a fault and its deadline, and no recovery later",
+        effect=INVALID,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        remedy=_FIND_OUTAGE,
+        causes=_OF_OUTAGES,
+    ),
+    services.LATE_SERVICE: Kind(
+        RECOVERY,
+        "An untolerated exit or ill health of a service outlasted the deadline, but ended before the load did",
+        effect=INVALID,
+        remedy="speed up its recovery, or raise `recovery_within_s` in [evidence]",
+        causes=_OF_FAILURES | {services.RESTART, services.UNHEALTHY, kinds.RECOVERY_LIMIT},
+    ),
+    kinds.NO_CONNECTION: Kind(
+        TEST,
+        "No user could connect",
+        effect=UNKNOWN,
+        remedy="check the login, and the scheme (such as tcp:// or ws://), port and path of `host`",
+        causes=_OF_FAILURES | _UNPROVEN | {kinds.FAULTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
+        stops_all_requests=True,
+    ),
+    kinds.NO_SUCCESS: Kind(
+        TEST,
+        "No request of any task succeeded",
+        effect=UNKNOWN,
+        remedy="check that the server runs, and compare `host`, the login and the requests with that error",
+        causes=_OF_FAILURES | _UNPROVEN | {kinds.FAULTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
+    ),
+    "liveness": Kind(
+        RECOVERY,
+        "Whether the requests recovered by the deadline",
+        remedy=_FIND_OUTAGE,
+        remedy_if_unknown=_RUN_LONGER,
+        causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.RECOVERY_LIMIT},
+    ),
+    kinds.OPEN_OUTAGE: Kind(
+        RECOVERY,
+        "An outage had not ended when the load did, before its deadline",
+        effect=UNKNOWN,
+        tolerances=("unrecovered", OVERLOAD),
+        is_always_listed=True,
+        remedy=_RUN_LONGER,
+        causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.RECOVERY_LIMIT},
+    ),
+    kinds.UNPROVEN_RECOVERY: Kind(
+        RECOVERY,
+        "Nothing shows a recovery from a fault",
+        effect=UNKNOWN,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        remedy=_RUN_LONGER,
+        causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.RECOVERY_LIMIT},
+    ),
+    load.FAILED_ASSERT: Kind(
+        REPLIES,
+        "An `assert` of the script failed, in any task, greenlet or thread",
+        effect=INVALID,
+        by_fault=True,
+        remedy=_COMPARE_LINE,
+        causes={"protocol", load.ABORTED_LOAD, kinds.STOPPED_USERS, kinds.FEWER_USERS},
+    ),
+    load.SCRIPT_EXCEPTION: Kind(
+        TEST,
+        "The script raised another exception",
+        effect=UNKNOWN,
+        by_fault=True,
+        tolerances=("exceptions",),
+        remedy=_FIX_LINE,
+        causes={"protocol", load.ABORTED_LOAD, kinds.STOPPED_USERS, kinds.FEWER_USERS},
+    ),
+    kinds.FAILED_CLASS: Kind(
+        TEST,
+        "A user class tried, and no request of its tasks succeeded",
+        effect=UNKNOWN,
+        tolerances=(OVERLOAD,),
+        remedy="compare that class's `host`, login and requests with the error",
+        names_subjects=True,
+        causes={kinds.FAILED_REQUESTS},
+    ),
+    kinds.FAILED_NAME: Kind(
+        TEST,
+        "A request name was tried repeatedly and never succeeded, and no `fail_ratio` threshold that was met covers it",
+        effect=UNKNOWN,
+        tolerances=("failures", OVERLOAD),
+        remedy="make that request succeed, or add --tolerate failures",
+        names_subjects=True,
+        causes={kinds.FAILED_REQUESTS},
+    ),
+    kinds.STOPPED_USERS: Kind(
+        TEST,
+        "Over a tenth of a class's users were missing, because they had ended after a failure",
+        effect=UNKNOWN,
+        tolerances=("early-end",),
+        remedy="fix that failure or let the users retry; if they are meant to stop, add --tolerate early-end",
+        names_subjects=True,
+        causes={kinds.FAILED_REQUESTS},
+    ),
+    kinds.NOT_HELD: Kind(
+        REPLIES,
+        "A user that only holds a connection lost it, or got none",
+        effect=UNKNOWN,
+        by_fault=True,
+        tolerances=("drops", OVERLOAD),
+        remedy="see the errors with --details; if they are expected, add --tolerate drops",
+        causes={"protocol", kinds.FAILED_REQUESTS},
+    ),
+    "protocol": Kind(
+        REPLIES,
+        "Whether each reply matches its request",
+        remedy="compare the wrong reply (--details) with its request in the server's log",
+        remedy_if_unknown="check `host`, the paths and the login against the errors of the failed requests",
+        causes={load.ABORTED_LOAD, kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
+    ),
+    load.ABORTED_LOAD: Kind(
+        TEST,
+        "The script or its users ended the load right after an error",
+        effect=UNKNOWN,
+        tolerances=("early-end",),
+        remedy="fix the cause of that error, or add --tolerate early-end if the script had done its work",
+        causes={kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
+    ),
+    services.UNREPLACED_CHILD: Kind(
+        RECOVERY,
+        "A child process crashed or was killed by `kill-child`, and was not replaced in time",
+        effect=UNKNOWN,
+        tolerances=("children",),
+        is_always_listed=True,
+        remedy="have the service restart its children, or add --tolerate children",
+        causes={services.CRASHED_CHILD},
+    ),
+    ledgers.STALLED_LEDGER: Kind(
+        DATA,
+        "Most writes of a ledger, or all from some point on, were neither acknowledged, refused nor found",
+        effect=UNKNOWN,
+        tolerances=("indeterminate", "unrecovered", OVERLOAD),
+        remedy="if that is a refusal, list its status in refused= or call ref.refuse()",
+        causes={UNTESTED_INVARIANTS},
+        has_one_remedy=True,
+    ),
+    HARNESS_ERROR: Kind(
+        TEST,
+        "swarmproof could not run or report the test",
+        remedy="fix this error with the help of the logs in the run's nodes/, and run again",
+        causes={kinds.NOTHING_EXAMINED},
+    ),
+    # Requests.
+    kinds.FAILED_REQUESTS: Kind(
+        REPLIES,
+        "Requests failed, and no `fail_ratio` threshold covers them",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("failures", OVERLOAD),
+    ),
+    kinds.OUTAGE: Kind(
+        RECOVERY,
+        "A request name failed, hung or stalled, and then worked again",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("outages", OVERLOAD),
+    ),
+    kinds.SILENCE: Kind(
+        RECOVERY,
+        "A busy request name fell silent or was only refused",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("outages", OVERLOAD),
+    ),
+    kinds.UNANSWERED_REQUESTS: Kind(
+        RECOVERY,
+        "Requests had waited for 3 s or more when their users were stopped",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("unrecovered", OVERLOAD),
+    ),
+    kinds.NO_FAILOVER: Kind(
+        RECOVERY,
+        "The users connected only to a fault's victim, and not to its peers",
+        effect=NOTED,
+        tolerances=("no-failover",),
+    ),
+    # Connections.
+    kinds.DROPPED_CONNECTION: Kind(
+        REPLIES,
+        "The server or the network ended a connection",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("drops", "failures", OVERLOAD),
+    ),
+    # Thresholds and tolerances.
+    kinds.WEAK_THRESHOLD: Kind(
+        LIMITS,
+        "A threshold passed that this run could not have missed, or only by counting untimed events",
+        effect=NOTED,
+    ),
+    kinds.UNUSED_TOLERANCE: Kind(
+        TEST, "A tolerance names a request or service that the run did not have", effect=NOTED
+    ),
+    # Services.
+    services.RESTART: Kind(
+        RECOVERY,
+        "A service exited and was restarted",
+        effect=UNKNOWN,
+        by_fault=True,
+        tolerances=("restarts",),
+        is_always_listed=True,
+        remedy="see in nodes/NAME/log why it exited, or add --tolerate restarts",
+    ),
+    services.UNHEALTHY: Kind(
+        RECOVERY,
+        "A service failed its health check for a while",
+        effect=UNKNOWN,
+        by_fault=True,
+        tolerances=("unhealthy", OVERLOAD),
+        is_always_listed=True,
+        remedy="see in nodes/NAME/log why it was unhealthy, or add --tolerate unhealthy",
+    ),
+    services.CRASHED_CHILD: Kind(
+        RECOVERY,
+        "A long-lived child process of a service crashed",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("children",),
+    ),
+    services.MISSING_CHILD: Kind(
+        RECOVERY,
+        "A child process from before the load ended without a known crash, and was not replaced",
+        effect=NOTED,
+        tolerances=("children",),
+    ),
+    services.PAUSED_CHILD: Kind(
+        RECOVERY,
+        "A child process was stopped for a second or more",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("children",),
+    ),
+    services.FROZEN_CHILD: Kind(
+        RECOVERY,
+        "A child process was still stopped at the end",
+        effect=UNKNOWN,
+        tolerances=("children",),
+        is_always_listed=True,
+        remedy="have the service replace children that hang, or add --tolerate children",
+    ),
+    services.CHANGED_WORKLOAD: Kind(
+        TEST,
+        "Somebody else changed the pod template of a Kubernetes workload; of the faults, only a `command` explains it",
+        effect=UNKNOWN,
+        by_fault=True,
+        is_always_listed=True,
+        fault_kinds=("command",),
+        remedy="pause other deployments to the namespace, and run again",
+    ),
+    services.REMOVED_POD: Kind(
+        TEST,
+        "Somebody else deleted or evicted a pod, or scaled to 0; of the faults, only a `command` explains it",
+        effect=UNKNOWN,
+        by_fault=True,
+        tolerances=("restarts",),
+        is_always_listed=True,
+        fault_kinds=("command",),
+        remedy="see in `kubectl get events` who removed it, or add --tolerate restarts",
+    ),
+    services.SCALED_WORKLOAD: Kind(
+        TEST,
+        "A workload was scaled, other than by an autoscaler in the plan's manifests; a `command` fault explains it",
+        effect=NOTED,
+        by_fault=True,
+        is_always_listed=True,
+        fault_kinds=("command",),
+        remedy="if no autoscaler did that, see in `kubectl get events` who did",
+    ),
+    services.KUBERNETES_WARNING: Kind(
+        RECOVERY, "Kubernetes recorded a warning event about a workload", effect=NOTED, by_fault=True
+    ),
+    services.LEADER_CHANGE: Kind(
+        RECOVERY, "Another node became the leader", effect=NOTED, by_fault=True, tolerances=("elections", OVERLOAD)
+    ),
+    services.FAILED_HARNESS: Kind(
+        TEST,
+        "swarmproof's proxy, network, simulated disk, health probe or watch of a cluster failed",
+        effect=UNKNOWN,
+        remedy="check this machine's memory, disk and open files, and run again",
+    ),
+    # The locustfile.
+    load.SETUP_NOT_REPEATED: Kind(
+        TEST, "A user reconnected without repeating the requests of `on_start`", effect=NOTED, unit="later calls"
+    ),
+    load.NOT_RECONNECTED: Kind(TEST, "A script kept using a lost connection for over 3 s", effect=NOTED, by_fault=True),
+    load.DOUBTFUL_ASSERT: Kind(
+        REPLIES,
+        "An `assert` failed after the script had kept a lost connection, or reconnected without its login",
+        effect=UNKNOWN,
+        by_fault=True,
+        remedy="reconnect after a lost connection, and log in from `on_connect`",
+    ),
+    load.ACCEPTED_ERRORS: Kind(
+        REPLIES, "A `check` accepted JSON-RPC errors under a name that had had no result", effect=NOTED
+    ),
+    load.UNFINISHED_CHECK: Kind(
+        TEST,
+        "A thread or greenlet of the script had yet to reach an `assert` when the test ended",
+        effect=UNKNOWN,
+        tolerances=("unfinished",),
+        remedy="join it in `on_stop` if a user started it, otherwise in a `test_stop` listener; "
+        "or add --tolerate unfinished",
+    ),
+    load.INTERNAL_ERROR: Kind(
+        TEST,
+        "swarmproof's or Locust's own code raised an exception",
+        effect=UNKNOWN,
+        remedy="report it as a bug of swarmproof, with the traceback from the logs in the run's nodes/",
+    ),
+    load.CUT_RESPONSE: Kind(
+        REPLIES,
+        "A streamed body broke off, which fails its request",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("failures", OVERLOAD),
+    ),
+    load.UNFINISHED_BODY: Kind(
+        REPLIES,
+        "A body without `stream=True` had begun, but not ended, when its user stopped waiting",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("unrecovered", OVERLOAD),
+    ),
+    load.RESENT_REQUEST: Kind(
+        REPLIES, "A client repeated a request by itself", effect=NOTED, by_fault=True, tolerances=("resends", OVERLOAD)
+    ),
+    load.OTHER_PROTOCOL: Kind(
+        TEST, "A user that asked for HTTP/2 had to use HTTP/1.1", effect=NOTED, tolerances=("http1",)
+    ),
+    load.LATE_REPLY: Kind(
+        REPLIES,
+        "A reply came after its request had timed out",
+        effect=NOTED,
+        by_fault=True,
+        tolerances=("failures", OVERLOAD),
+    ),
+    load.REFUSED_CERTIFICATE: Kind(TEST, "A TCP or WebSocket user refused the server's certificate", effect=NOTED),
+    load.UNRETURNED_IDS: Kind(
+        REPLIES, "The first replies of a custom protocol lacked the ids of their requests", effect=NOTED
+    ),
+    load.ALTERED_ECHO: Kind(
+        REPLIES,
+        "An envelope's echo had another type or timestamp than its request",
+        effect=NOTED,
+        tolerances=("altered",),
+        remedy="add --exact-echo if that is an error, or --tolerate altered if it is expected",
+    ),
+    load.EARLY_END: Kind(
+        TEST,
+        "The load ended before its run time, its shape or its stages did, or a feed ran out",
+        effect=NOTED,
+        tolerances=("early-end",),
+    ),
+    load.STATISTICS_RESET: Kind(TEST, "Locust's statistics were reset, and cover less than the result", effect=NOTED),
+    load.BLOCKED_USERS: Kind(
+        TEST, "Users waited in an unknown client until they were stopped", effect=NOTED, tolerances=(OVERLOAD,)
+    ),
+    load.UNTIMED_EVENTS: Kind(
+        TEST, "For half of the load or more, only events without a response time succeeded", effect=NOTED
+    ),
+    load.SLOW_STOP: Kind(TEST, "Stopping the users took over 10 s longer than `--stop-timeout`", effect=NOTED),
+    # Final reads.
+    ledgers.VANISHED_WRITES: Kind(
+        DATA,
+        "A final read lacked a required write, edit or deletion that an earlier one had shown",
+        effect=INVALID,
+        tolerances=("stale",),
+        remedy=_FRESH_READS,
+    ),
+    ledgers.DISAGREEING_READS: Kind(
+        DATA,
+        "A duplicate or an unacknowledged write was in some final reads only",
+        effect=UNKNOWN,
+        tolerances=("stale",),
+        remedy=_FRESH_READS,
+    ),
+    ledgers.STALE_ENTRY_READS: Kind(
+        REPLIES,
+        "A read that was passed to `saw` lacked an edit that had been acknowledged",
+        effect=INVALID,
+        tolerances=("stale",),
+        remedy=_FRESH_READS,
+    ),
+    ledgers.STALE_RESPONSES: Kind(
+        REPLIES,
+        "A response that a `Resource` observed lacked an edit that had been acknowledged",
+        effect=NOTED,
+        tolerances=("stale",),
+    ),
+    ledgers.UNSEEN_EDITS: Kind(
+        DATA,
+        "A response lacked an acknowledged edit, which never appeared before its object was deleted",
+        effect=UNKNOWN,
+        tolerances=("stale",),
+        remedy="keep some edited objects until the end, or add --tolerate stale",
+    ),
+    ledgers.LATE_ENTRIES: Kind(
+        DATA,
+        "Outside the faults, a read lacked a write that was older than `within`, and arrived later",
+        effect=INVALID,
+        tolerances=("late", "stale", OVERLOAD),
+        remedy="raise within=, or add --tolerate late",
+    ),
+    ledgers.ORPHAN_ENTRIES: Kind(
+        DATA,
+        "A ledger has an entry that the ledger it `follows` lacks",
+        effect=INVALID,
+        tolerances=("orphans",),
+        remedy="start the work only after the write has committed, or add --tolerate orphans",
+    ),
+    ledgers.REFUSED_ENTRIES: Kind(
+        DATA,
+        "A refused write exists",
+        effect=INVALID,
+        remedy="roll back before refusing, or take that status out of refused=",
+    ),
+    ledgers.UNWRITTEN_ENTRIES: Kind(
+        DATA,
+        "A list has a ref of this test's series that no write used",
+        effect=UNKNOWN,
+        remedy="send only refs that write() returned, and have the reader return them unchanged",
+    ),
+    ledgers.ALTERED_ENTRIES: Kind(
+        DATA,
+        "A list has a value that resembles this test's refs, such as a shortened one",
+        effect=NOTED,
+        tolerances=("altered",),
+    ),
+    ledgers.UNDECIDED_WRITES: Kind(
+        DATA,
+        "Only the script can know whether a missing write was acknowledged, or an existing one refused",
+        effect=UNKNOWN,
+        remedy="call ref.acknowledge() or ref.refuse() in the block",
+    ),
+    ledgers.INDETERMINATE_WRITES: Kind(
+        DATA,
+        "Writes were indeterminate outside the faults",
+        effect=NOTED,
+        tolerances=("indeterminate", "failures", "outages", OVERLOAD),
+    ),
+    resources.RACE_KINDS[resources.FIELD_RACE]: Kind(
+        DATA,
+        "In a race, the update of one field undid that of another",
+        effect=INVALID,
+        tolerances=("field-race",),
+        is_always_listed=True,
+        remedy="update only the fields that were sent, or add --tolerate field-race",
+    ),
+    resources.RACE_KINDS[resources.DELETE_RACE]: Kind(
+        DATA,
+        "In a race, an update brought back a deleted object",
+        effect=INVALID,
+        tolerances=("delete-race",),
+        is_always_listed=True,
+        remedy="make an update fail if its row is gone, or add --tolerate delete-race",
+    ),
+    resources.RACE_KINDS[resources.ETAG_RACE]: Kind(
+        DATA,
+        "In a race, two updates with the same `If-Match` both succeeded",
+        effect=INVALID,
+        tolerances=("etag-race",),
+        is_always_listed=True,
+        remedy="compare the ETag and write in one transaction, or add --tolerate etag-race",
+    ),
+    resources.UNCHECKED_PART: Kind(
+        DATA, "A `Resource` left out a declared field, or some objects", effect=NOTED, tolerances=("unchecked",)
+    ),
+    resources.UNPROVED_EDITS: Kind(
+        DATA,
+        "The script made edits or deletions of a kind that had no effect in the proof of a `Resource`",
+        effect=UNKNOWN,
+        tolerances=("unchecked",),
+        remedy="see why the application does not store them; if that is intended, add --tolerate unchecked",
+    ),
+    resources.HIDDEN_OBJECTS: Kind(
+        REPLIES,
+        "After a failure, reads of a mixed load did not find objects that were not lost",
+        effect=UNKNOWN,
+        tolerances=("stale",),
+        remedy="let the application answer 503 until it can serve its data, or add --tolerate stale",
+    ),
+    resources.RACE_ERRORS: Kind(DATA, "Requests of a race got a 5xx", effect=NOTED, tolerances=("race-errors",)),
+    resources.UNTRIED_RACE: Kind(
+        DATA,
+        "Too few pairs of a race counted",
+        effect=UNKNOWN,
+        tolerances=("untried-race",),
+        is_always_listed=True,
+        remedy="pass races=False, or add --tolerate untried-race",
+    ),
+    UNTESTED_INVARIANTS: Kind(
+        DATA,
+        "An invariant held, but the load may have changed nothing",
+        effect=UNKNOWN,
+        tolerances=("refusals",),
+        remedy="make the script's writes succeed, or add --tolerate refusals",
+    ),
+    WORKER_ONLY_STATE: Kind(
+        DATA,
+        "An invariant reads a variable that only workers have changed",
+        effect=UNKNOWN,
+        remedy="run without workers, or ask the application or a Ledger instead",
+    ),
+    kinds.DIVERGED_NODES: Kind(
+        DATA, "The nodes of a store disagree in the final reads, in a way that the claim allows", effect=NOTED
+    ),
+    kinds.INCOMPLETE_FINAL_STATE: Kind(
+        DATA, "A node was late for the final reads or missed some that the claim can spare", effect=NOTED
+    ),
+    # Records.
+    DAMAGED_RECORDS: Kind(
+        TEST,
+        "A record file is missing, incomplete, altered or was added after the run",
+        effect=UNKNOWN,
+        remedy="check a complete copy of the run directory, or free disk space and run again",
+    ),
+    # The account of the load.
+    kinds.FEWER_USERS: Kind(
+        TEST,
+        "Up to a tenth of the users gave up, users stopped without any work, or a ramp fell short by over a tenth",
+        effect=NOTED,
+        tolerances=("early-end",),
+    ),
+    kinds.ABANDONED_NODE: Kind(
+        RECOVERY,
+        "A node of the host's list that had no fault failed requests, and served none for the rest of the load",
+        effect=NOTED,
+        tolerances=("failures", OVERLOAD),
+        remedy="see that node's log; if only the leader may answer, define `leader_hint` in the user class",
+        names_subjects=True,
+    ),
+    # The load generator.
+    kinds.RETURNED_WORKER: Kind(
+        TEST, "A worker was cut off from the master, and returned with its records", effect=NOTED
+    ),
+    kinds.GENERATOR_TROUBLE: Kind(
+        TEST,
+        "The generator fell behind, ran out of a resource, or could not run some users",
+        effect=UNKNOWN,
+        remedy="add workers or users, or lower the rate",
+        timing_subjects=(kinds.LAG,),
+    ),
+    kinds.SURPLUS_ARRIVALS: Kind(TEST, "The workers sent more requests than `--rate` asked for", effect=NOTED),
+    # The results of checks.
+    "linearizability": Kind(
+        REPLIES,
+        "Whether one order in real time explains a key's replies",
+        remedy="read from the leader, or set `claims` to what the store promises",
+        remedy_if_unknown=_SIMPLER,
+    ),
+    "sequential": Kind(
+        REPLIES,
+        "Whether one order explains what each session saw",
+        remedy='read from the leader, or set claims = "no lost writes"',
+        remedy_if_unknown=_SIMPLER,
+    ),
+    "values": Kind(
+        REPLIES,
+        "Whether no unwritten or refused value was read",
+        remedy=_EXAMPLE,
+        remedy_if_unknown="add a task that reads",
+    ),
+    "isolation": Kind(
+        REPLIES, "Whether transactions kept the claimed isolation level", remedy=_ISOLATE, remedy_if_unknown=_TRANSACT
+    ),
+    "bank": Kind(
+        REPLIES, "Whether transfers kept the total of the accounts", remedy=_ISOLATE, remedy_if_unknown=_TRANSACT
+    ),
+    "long fork": Kind(
+        REPLIES, "Whether all clients saw independent writes in one order", remedy=_ISOLATE, remedy_if_unknown=_TRANSACT
+    ),
+    "lock": Kind(
+        REPLIES,
+        "Whether a lock had one holder at a time",
+        remedy=_EXAMPLE,
+        remedy_if_unknown="run longer with more users, so that they compete for a lock",
+    ),
+    "durability": Kind(
+        DATA,
+        "Whether the final reads have every acknowledged write",
+        remedy=_EXAMPLE,
+        remedy_if_unknown=_WRITE_AND_READ,
+    ),
+    "queue": Kind(
+        DATA,
+        "Whether every acknowledged message arrived, in the claimed order",
+        remedy=_EXAMPLE,
+        remedy_if_unknown=_WRITE_AND_READ,
+    ),
+    "set": Kind(
+        DATA,
+        "Whether reads had every confirmed element, and none that nobody added",
+        remedy=_EXAMPLE,
+        remedy_if_unknown=_WRITE_AND_READ,
+    ),
+    "counter": Kind(
+        DATA,
+        "Whether each read was a possible sum of the increments",
+        remedy=_EXAMPLE,
+        remedy_if_unknown=_WRITE_AND_READ,
+    ),
+    ledgers.LEDGER: Kind(
+        DATA,
+        "Whether a ledger's final read agrees with its writes",
+        remedy="look up the writes that the report lists in the application's log",
+        remedy_if_unknown="run without faults until the writes succeed and the reader finds them",
+    ),
+    kinds.RACE: Kind(
+        DATA,
+        "Whether concurrent requests to one object of a `Resource` left it correct",
+        remedy_if_unknown="look up the missing object in the application's log, and check that the login lasts",
+    ),
+    kinds.INVARIANT: Kind(
+        DATA,
+        "Whether an `@invariant` held after the load",
+        remedy="make the writes that it covers one transaction, with a lock or a constraint",
+        remedy_if_unknown="run without faults until the invariant's function passes",
+    ),
+    kinds.UNREAD_DATA: Kind(
+        DATA,
+        "The data could not be read back completely",
+        remedy_if_unknown="get the final reads to work in a run without faults, and see the server's log",
+    ),
+    kinds.SHARED_KEYS: Kind(
+        DATA,
+        "Another cluster, workload or program may have written the same keys",
+        remedy_if_unknown="give each cluster and workload separate keys that begin with self.keys.prefix",
+    ),
+    kinds.INJECTED_STATUS: Kind(
+        DATA,
+        "A store's client may have taken an injected status for a refusal",
+        remedy_if_unknown="inject a status that the client does not take for a refusal",
+    ),
+    "final state": Kind(
+        DATA, "Whether the nodes agree in the final reads; a difference is only noted", remedy_if_unknown=_READ_BACK
+    ),
+    "services": Kind(
+        RECOVERY, "Whether the services recovered by the deadline", remedy=_READ_LOG, remedy_if_unknown=_READ_LOG
+    ),
+    kinds.THRESHOLDS: Kind(
+        LIMITS,
+        "Whether the limits were met",
+        remedy="see in the report's timeline when it was missed, then fix that or relax the limit",
+        remedy_if_unknown="run longer, and limit only names and figures that the report shows",
+    ),
+    kinds.RECOVERY_LIMIT: Kind(
+        LIMITS,
+        "Whether a threshold on `recovery` was met",
+        remedy="shorten the restart, the failover or the clients' timeouts, or relax the limit",
+        remedy_if_unknown="add users or shorten their waits, so that the outage is timed more exactly",
+    ),
+    kinds.FAULTS: Kind(
+        TEST,
+        "Whether each fault took effect shortly after a successful request, and was healed",
+        remedy_if_unknown="inject the fault later, on a target that is busy then, or add users",
+    ),
+    kinds.UNREACHED_FILES: Kind(
+        TEST,
+        "A disk fault spared some files that the service wrote",
+        remedy_if_unknown="keep such files in the data folder, or log to standard output",
+        is_minor=True,
+    ),
+    "claim": Kind(
+        TEST,
+        "Whether some check examined the claim",
+        remedy_if_unknown="use a Ledger or a workload that checks the claim, or remove `claims`",
+    ),
+    "user code": Kind(
+        TEST, "Whether the script raised no exception", remedy=_COMPARE_LINE, remedy_if_unknown=_FIX_LINE
+    ),
+    "load": Kind(TEST, "Whether the load that was asked for ran, and was recorded"),
+    "generator": Kind(TEST, "Whether the load generator kept up"),
+    "records": Kind(TEST, "Whether the run's files are complete"),
+    "observations": Kind(TEST, "Whether abnormal events are explained"),
+    kinds.NOTHING_EXAMINED: Kind(
+        TEST,
+        "No operation put the claim to the test",
+        remedy_if_unknown="run longer, and make sure that the users' writes and reads succeed",
+    ),
+    kinds.FAILED_CHECKER: Kind(
+        TEST,
+        "A workload's checker is not installed, or raised an exception",
+        remedy_if_unknown="check what the store's methods return",
+    ),
+    kinds.TOLERATED: Kind(TEST, "A check passed only because its violation is tolerated", waives_question=True),
+    kinds.REJECTED_REPLIES: Kind(REPLIES, "The script failed responses that had a 2xx status", leaves_answer_open=True),
+    # Plugins and later releases.
+    kinds.OTHER_CHECK: Kind(
+        REPLIES,
+        "Any check that is not listed here, such as a plugin's",
+        remedy=_EXAMPLE,
+        remedy_if_unknown="see with --details what the check lacks, and run again",
+    ),
+    kinds.OTHER_OBSERVATION: Kind(TEST, "Any observation that is not listed here, such as a plugin's", effect=UNKNOWN),
+}
+
+
+def kind_of(name: str) -> Kind:
+    """Return the row for the kind of a finding."""
+    return KINDS.get(name, KINDS[kinds.OTHER_CHECK])
+
+
+def kind_of_check(name: str) -> Kind:
+    """Return the row for a check. A plugin may have named its check like an observation."""
+    return KINDS[kinds.OTHER_CHECK] if kind_of(name).is_observation else kind_of(name)
+
+
+def kind_of_observation(name: str) -> Kind:
+    """Return the row for an observation. An unlisted one is UNKNOWN, even if it is named like a check."""
+    return kind_of(name) if kind_of(name).is_observation else KINDS[kinds.OTHER_OBSERVATION]
+
+
+def default_next_step(name: str, effect: str) -> str:
+    """Return what to do about a finding that fails the run and has no specific advice."""
+    kind, other = kind_of(name), KINDS[kinds.OTHER_CHECK]
+    if effect == UNKNOWN:
+        return kind.remedy_if_unknown or kind.remedy or other.remedy_if_unknown
+    return kind.remedy or other.remedy
