@@ -118,6 +118,7 @@ MOVED = {
     "swarmproof.judge.loss_checks": "swarmproof.judge.data.loss_checks",
     "swarmproof.judge.loss_counts": "swarmproof.judge.data.loss_counts",
     "swarmproof.judge.lost_writes": "swarmproof.judge.data.lost_writes",
+    "swarmproof.judge.findings": "swarmproof.judge.contradictions",
     "swarmproof.judge.models.bank": "swarmproof.workloads.bank.checker",
     "swarmproof.judge.models.counter": "swarmproof.workloads.counter.checker",
     "swarmproof.judge.models.lock": "swarmproof.workloads.lock.checker",

@@ -7,8 +7,8 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Ints
 from swarmproof.records.histories.block_traces import BlockTrace
 from swarmproof.records.histories.ledgers import trace_of
+from swarmproof.workloads.ledger.checking.discrepancies import Discrepancy
 from swarmproof.workloads.ledger.checking.evidence import details
-from swarmproof.workloads.ledger.checking.findings import Finding
 from swarmproof.workloads.ledger.history import Writes
 
 
@@ -24,8 +24,8 @@ def had_success(description: str) -> bool:
 
 def violations(writes: Writes, copies: Ints, by_kind: Mapping[str, Ints], asked: Asked) -> dict[str, Any]:
     """Refs, timeline marks and examples. `by_kind` holds row numbers."""
-    findings = {}
+    discrepancies = {}
     for kind, rows in by_kind.items():
         steps = {row: writes.as_step(row) for row in sorted(rows.tolist(), key=writes.call_ns.__getitem__)}
-        findings[kind] = [Finding(kind, step.key, row, step, step) for row, step in steps.items()]
-    return details(writes, copies, findings, asked)
+        discrepancies[kind] = [Discrepancy(kind, step.key, row, step, step) for row, step in steps.items()]
+    return details(writes, copies, discrepancies, asked)

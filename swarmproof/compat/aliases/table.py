@@ -180,7 +180,12 @@ NAMES: Final[dict[str, Renamed]] = {
         "RW_REGISTER": "workloads.registers:NAME",
         "SET": "workloads.sets:NAME",
     },
-    "judge.order.lineage": _in("judge.findings", "APPLIED_TWICE DISAGREEING Finding"),
+    "judge.order.lineage": {
+        **_in("judge.contradictions", "APPLIED_TWICE DISAGREEING"),
+        "Finding": "judge.contradictions:Contradiction",
+    },
+    "judge.contradictions": {"Finding": ":Contradiction"},
+    "running.search.shrink.finding": {"Finding": ":InvalidRun"},
     "compat.aliases.remaining_checks": {
         "FAIR_CHANCE_NS": "judge.checks.availability.liveness",
         "MAX_HUB_LAG_S": "judge.checks.generator",

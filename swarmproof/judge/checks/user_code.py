@@ -36,7 +36,7 @@ _CHECK_THE_RESPONSE = "each followed a failed request: check its response before
 _REPORT_IT = "see why these calls failed; to record them by name, pass the error as exception= to the `request` event"
 
 
-class _Finding(NamedTuple):
+class _Unexplained(NamedTuple):
     """The exceptions of one place that neither a fault nor a tolerance explains."""
 
     place: Place
@@ -54,7 +54,7 @@ def check(case: Case) -> Check | None:
         return None
     accounting, users = Accounting(case), case.info.load.users or 1
     observations: list[Observation] = []
-    found: list[_Finding] = []
+    found: list[_Unexplained] = []
     excused, outages = 0, _violating_outages(case, accounting)
     for place, what in raised.items():
         omission = _omission(case, place, what)
@@ -77,12 +77,12 @@ def check(case: Case) -> Check | None:
         if (others := what.count - explained) > 0:
             observations.append(observe(None, None, others))  # without a time, no fault explains it
             if not accounting.explanation(observations[-1]):
-                found.append(_Finding(place, what.message, others, omission))
-    found.sort(key=lambda finding: (not finding.place.is_check, -finding.number, finding.place))
-    asserts = [finding for finding in found if finding.place.is_check and not finding.omission]
+                found.append(_Unexplained(place, what.message, others, omission))
+    found.sort(key=lambda entry: (not entry.place.is_check, -entry.number, entry.place))
+    asserts = [entry for entry in found if entry.place.is_check and not entry.omission]
     evidence: dict[str, Any] = {
-        "failed_asserts": sum(finding.number for finding in asserts),
-        "exceptions": sum(finding.number for finding in found if not finding.place.is_check),
+        "failed_asserts": sum(entry.number for entry in asserts),
+        "exceptions": sum(entry.number for entry in found if not entry.place.is_check),
         "after_requests_broken_by_faults": excused,
         "raised": [{**place._asdict(), "message": text, "count": count} for place, text, count, _ in found[:_KEPT]],
     }
@@ -100,7 +100,7 @@ def check(case: Case) -> Check | None:
             INVALID, Advised(f"an assert failed: {asserts[0]}{_others(asserts)}", in_full=reason), evidence, example
         )
     if omission := found[0].omission:
-        doubtful = [finding for finding in found if finding.omission]
+        doubtful = [entry for entry in found if entry.omission]
         return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
@@ -180,11 +180,11 @@ def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
     return Omission.DIAL if any(cause and cause.omission is Omission.DIAL for cause in causes) else None
 
 
-def _named(found: list[_Finding]) -> str:
-    return some_clauses([str(finding) for finding in found], _NAMED)
+def _named(found: list[_Unexplained]) -> str:
+    return some_clauses([str(entry) for entry in found], _NAMED)
 
 
-def _others(found: list[_Finding]) -> str:
+def _others(found: list[_Unexplained]) -> str:
     return f" (and at {plural(len(found) - 1, 'other line')})" if found[1:] else ""
 
 

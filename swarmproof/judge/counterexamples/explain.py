@@ -6,10 +6,10 @@ from typing import Any
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge import findings
 from swarmproof.judge.case import Case
+from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
 from swarmproof.judge.counterexamples.proof import Proof
 from swarmproof.judge.counterexamples.sentences import Wording, node_name, shorten
-from swarmproof.judge.findings import Finding
 from swarmproof.judge.history import (
     CAS,
     FAILED_CAS,
@@ -27,7 +27,7 @@ from swarmproof.records.run.faults import FaultRecord
 MAX_LISTED_CHARS = 200
 
 
-def counterexample(case: Case, finding: Finding) -> dict[str, Any]:
+def counterexample(case: Case, finding: Contradiction) -> dict[str, Any]:
     """The finding as plain data: ``key``, ``kind``, ``sentence``, ``operations``, and the nearest ``fault``.
 
     The operations contradict one another by themselves, and none of them can be left out.
@@ -36,7 +36,7 @@ def counterexample(case: Case, finding: Finding) -> dict[str, Any]:
     return counterexample_of_rows(case, finding, Wording(case, finding).sentence(rows), rows)
 
 
-def counterexample_of_rows(case: Case, finding: Finding, sentence: str, rows: tuple[int, ...]) -> dict[str, Any]:
+def counterexample_of_rows(case: Case, finding: Contradiction, sentence: str, rows: tuple[int, ...]) -> dict[str, Any]:
     """The same of rows and a sentence that are known."""
     nearest = nearest_fault(case, list(rows))
     fault = _crash_between(case, rows) or nearest
@@ -51,7 +51,7 @@ def counterexample_of_rows(case: Case, finding: Finding, sentence: str, rows: tu
     }
 
 
-def _fewest(case: Case, finding: Finding) -> tuple[int, ...]:
+def _fewest(case: Case, finding: Contradiction) -> tuple[int, ...]:
     """The fewest operations that prove it, those that the judge stumbled over first."""
     history = case.history
     refused = None

@@ -12,8 +12,8 @@ import numpy as np
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge import findings
 from swarmproof.judge.case import Case
+from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
-from swarmproof.judge.findings import Finding
 from swarmproof.judge.history import (
     APPEND,
     CAS,
@@ -61,7 +61,7 @@ def shown(value: Value) -> str:
 class Wording:
     """Turns the rows of one finding into words."""
 
-    def __init__(self, case: Case, finding: Finding) -> None:
+    def __init__(self, case: Case, finding: Contradiction) -> None:
         self.case = case
         self.history = case.history
         self.finding = finding

@@ -11,6 +11,7 @@ from typing import Any, Final
 import numpy as np
 
 from swarmproof.judge.case import Case
+from swarmproof.judge.contradictions import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.counterexamples.losses import (
     DIVERGED,
@@ -22,7 +23,6 @@ from swarmproof.judge.counterexamples.losses import (
     TAKEN_BACK,
     Loss,
 )
-from swarmproof.judge.findings import LOST, SPLIT_BRAIN, STALE
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural

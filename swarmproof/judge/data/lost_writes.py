@@ -13,7 +13,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from swarmproof.judge.findings import SPLIT_BRAIN
+from swarmproof.judge.contradictions import SPLIT_BRAIN
 from swarmproof.judge.history import (
     APPEND,
     DELETE,

@@ -7,11 +7,13 @@ from collections.abc import Collection, Iterable, Mapping
 
 import numpy as np
 
-from swarmproof.judge.findings import ABORTED, PHANTOM, Finding
+from swarmproof.judge.contradictions import ABORTED, PHANTOM, Contradiction
 from swarmproof.judge.history import APPEND, NONE, STATUS_FAIL, History, Ints, as_bytes
 
 
-def unwritten_values(history: History, known: Mapping[int, Finding], doubtful: Iterable[int]) -> dict[int, Finding]:
+def unwritten_values(
+    history: History, known: Mapping[int, Contradiction], doubtful: Iterable[int]
+) -> dict[int, Contradiction]:
     """By key the first read of such a value. `known`: findings of the lineage; `doubtful`: other keys to look at."""
     found = {key: one for key, one in known.items() if one.kind in (PHANTOM, ABORTED)}
     keys = sorted({*known, *doubtful} - found.keys())
@@ -19,7 +21,7 @@ def unwritten_values(history: History, known: Mapping[int, Finding], doubtful: I
     return found | {key: finding for key in keys if (finding := _of_key(history, key, rows_of_key[key]))}
 
 
-def _of_key(history: History, key: int, rows: Ints) -> Finding | None:
+def _of_key(history: History, key: int, rows: Ints) -> Contradiction | None:
     writes = rows[history.is_write[rows] & (history.wrote[rows] != NONE)]
     lists = bool((history.kind[writes] == APPEND).any())
     texts = {row: history.text(history.wrote[row]) for row in writes.tolist()}
@@ -39,8 +41,8 @@ def _of_key(history: History, key: int, rows: Ints) -> Finding | None:
             continue
         for part, writer in refused.items():
             if text == part or (lists and len(text) in reachable_ends(text, {*written, part})):
-                return Finding(key, ABORTED, (row, writer))
-        return Finding(key, PHANTOM, (row,))
+                return Contradiction(key, ABORTED, (row, writer))
+        return Contradiction(key, PHANTOM, (row,))
     return None
 
 

@@ -20,7 +20,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from swarmproof.judge.findings import ABORTED, APPLIED_TWICE, DISAGREEING, PHANTOM
+from swarmproof.judge.contradictions import ABORTED, APPLIED_TWICE, DISAGREEING, PHANTOM
 from swarmproof.judge.history import (
     APPEND,
     CAS,

@@ -14,7 +14,7 @@ they followed from. Other unanswered writes may never have happened, and nothing
 
 import numpy as np
 
-from swarmproof.judge.findings import ABORTED, CYCLE, PHANTOM, SPLIT_BRAIN
+from swarmproof.judge.contradictions import ABORTED, CYCLE, PHANTOM, SPLIT_BRAIN
 from swarmproof.judge.history import (
     APPEND,
     CAS,

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from swarmproof.judge.findings import NO_ORDER, REFUSED_MATCH, Finding
+from swarmproof.judge.contradictions import NO_ORDER, REFUSED_MATCH, Contradiction
 from swarmproof.judge.history import NONE, Bools, History
 from swarmproof.judge.order import zones
 from swarmproof.judge.order.by_version import explained_by_versions
@@ -42,7 +42,7 @@ class Linearizability:
     keys needed the general search."""
 
     lineage: Lineage
-    findings: dict[int, Finding] = field(default_factory=dict)
+    findings: dict[int, Contradiction] = field(default_factory=dict)
     unknown: dict[int, str] = field(default_factory=dict)
     by_version: list[int] = field(default_factory=list)
     searched: list[int] = field(default_factory=list)
@@ -76,7 +76,7 @@ def check(history: History, limits: Limits | None = None) -> Linearizability:
     return result
 
 
-def _contradictions(history: History, lineage: Lineage) -> dict[int, Finding]:
+def _contradictions(history: History, lineage: Lineage) -> dict[int, Contradiction]:
     """Per key what the lineage or the zones hold against it."""
     excluded = np.zeros(len(history.keys), np.bool_)
     excluded[list(lineage.findings)] = True
@@ -87,17 +87,17 @@ def _contradictions(history: History, lineage: Lineage) -> dict[int, Finding]:
     return contradictions
 
 
-def refused_matches(history: History) -> dict[int, Finding]:
+def refused_matches(history: History) -> dict[int, Contradiction]:
     """Per key the first cas that failed and told of seeing what it demanded: no order explains that reply."""
     rows = history.refused_matches
     rows = rows[np.argsort(history.ret[rows], kind="stable")]
-    findings: dict[int, Finding] = {}
+    findings: dict[int, Contradiction] = {}
     for key, row in zip(history.key[rows].tolist(), rows.tolist(), strict=True):
-        findings.setdefault(key, Finding(key, REFUSED_MATCH, (row,)))
+        findings.setdefault(key, Contradiction(key, REFUSED_MATCH, (row,)))
     return findings
 
 
-def _zone_findings(history: History, lineage: Lineage, excluded: Bools) -> list[Finding]:
+def _zone_findings(history: History, lineage: Lineage, excluded: Bools) -> list[Contradiction]:
     """Lay the live operations out in groups and slots, and look for conflicts."""
     rows, version, is_read = lineage.live_operations(~excluded[history.key])
     group = lineage.root[version]
@@ -113,7 +113,7 @@ def _zone_findings(history: History, lineage: Lineage, excluded: Bools) -> list[
         initial=initial[group],
     )
     return [
-        Finding(
+        Contradiction(
             conflict.key,
             conflict.rule,
             tuple(int(rows[place]) if place >= 0 else NONE for place in conflict.rows),
@@ -144,7 +144,7 @@ def _search_keys(history: History, keys: list[int], limits: Limits, result: Line
         )
         steps_left -= found.steps
         if found.answer == NOT_LINEARIZABLE:
-            result.findings[key] = Finding(key, NO_ORDER, tuple(step.row for step in steps))
+            result.findings[key] = Contradiction(key, NO_ORDER, tuple(step.row for step in steps))
         elif found.answer != LINEARIZABLE:
             result.unknown[key] = f"{found.reason} ({len(steps)} operations with ambiguous replies)"
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from swarmproof.judge.findings import BACK, CROSSED, NO_ORDER, ORDER, ZONES, Finding
+from swarmproof.judge.contradictions import BACK, CROSSED, NO_ORDER, ORDER, ZONES, Contradiction
 from swarmproof.judge.history import CAS, DELETE, NEVER, NONE, History, Ints, by_key
 from swarmproof.judge.order.by_session import explained_by_sessions, shorter_lists
 from swarmproof.judge.order.linearizability import Linearizability, refused_matches
@@ -34,7 +34,7 @@ class Sequential:
     ``back``: (earlier, later) rows of all operations that showed something older than their session had known.
     """
 
-    findings: dict[int, Finding] = field(default_factory=dict)
+    findings: dict[int, Contradiction] = field(default_factory=dict)
     unknown: dict[int, str] = field(default_factory=dict)
     back: list[tuple[int, int]] = field(default_factory=list)
 
@@ -56,14 +56,16 @@ def check_sequential(history: History, known: Linearizability) -> Sequential:
     layout = _Layout(history, known, keys)
     result.back += layout.back
     for earlier, later in layout.back:
-        result.findings.setdefault(int(history.key[later]), Finding(int(history.key[later]), BACK, (earlier, later)))
+        result.findings.setdefault(
+            int(history.key[later]), Contradiction(int(history.key[later]), BACK, (earlier, later))
+        )
     doubtful = known.lineage.relaxed | set(known.lineage.undecided) | set(history.key[history.is_untold].tolist())
     for key in keys:
         if key in result.findings:
             continue
         order = None if key in layout.disordered else layout.order_of(key)
         if order is None:
-            result.findings[key] = Finding(key, CROSSED, layout.crossed(key))
+            result.findings[key] = Contradiction(key, CROSSED, layout.crossed(key))
         elif key in doubtful and not explained_by_sessions(history, rows_of_key[key], order):
             result.unknown[key] = "replies do not identify which of several equal states they saw"
     return result

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from swarmproof.judge.findings import Finding
+from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.history import NONE, Bools, Ints, Value
 
 
@@ -28,14 +28,14 @@ class Lineage:
     live: Bools = field(default_factory=lambda: np.zeros(0, np.bool_))
     root: Ints = field(default_factory=lambda: np.zeros(0, np.int64))
     depth: Ints = field(default_factory=lambda: np.zeros(0, np.int64))
-    findings: dict[int, Finding] = field(default_factory=dict)
+    findings: dict[int, Contradiction] = field(default_factory=dict)
     undecided: dict[int, str] = field(default_factory=dict)
     guessed: set[int] = field(default_factory=set)
     relaxed: frozenset[int] = frozenset()
 
     def report(self, key: int, kind: str, rows: tuple[int, ...], detail: str = "") -> None:
         """Keep the first finding of a key."""
-        self.findings.setdefault(key, Finding(key, kind, rows, detail))
+        self.findings.setdefault(key, Contradiction(key, kind, rows, detail))
 
     def live_operations(self, among: Bools) -> tuple[Ints, Ints, Bools]:
         """Return the live writes and then the reads `among` the rows: row, version, and whether it is a read."""

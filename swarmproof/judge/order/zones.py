@@ -19,7 +19,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from swarmproof.judge.findings import ORDER, ZONES
+from swarmproof.judge.contradictions import ORDER, ZONES
 from swarmproof.judge.history import Bools, Ints
 
 

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from swarmproof.records.run.run_info import TargetInfo
 
 
-class Doubt(NamedTuple):
+class PossiblyIdle(NamedTuple):
     sentence: str
     #: Whether the pods are so likely to have been idle that the fault proves nothing.
     is_gap: bool
@@ -22,7 +22,7 @@ def why_some_are_idle(setting: str, users: float | None, pods: int) -> str:
 
 def doubts(
     targets: "Sequence[TargetInfo]", impacts: "Sequence[Impact]", users: float | None, shared: Mapping[str, str]
-) -> Iterator[Doubt]:
+) -> Iterator[PossiblyIdle]:
     """One for each fault on only some pods of a workload or of a Service that the clients did not notice.
 
     `shared`: the workloads whose Service has other pods too, each with a clause that says so.
@@ -39,9 +39,13 @@ def doubts(
             names = ", ".join(hit)
             if why := why_some_are_idle(shared.get(target.name, target.uneven_load), users, len(replicas)):
                 fault = f"{impact.fault.kind} {names} showed no effect of its own on the clients"
-                yield Doubt(f"{fault} and proves nothing: {names} may have had no load, because {why}", is_gap=True)
+                yield PossiblyIdle(
+                    f"{fault} and proves nothing: {names} may have had no load, because {why}", is_gap=True
+                )
             else:
-                yield Doubt(f"whether {names} had any of the load: it is not measured for each pod", is_gap=False)
+                yield PossiblyIdle(
+                    f"whether {names} had any of the load: it is not measured for each pod", is_gap=False
+                )
 
 
 def _had_effect(impact: "Impact", impacts: "Sequence[Impact]") -> bool:

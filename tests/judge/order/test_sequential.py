@@ -7,7 +7,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from swarmproof.judge.findings import BACK, CROSSED
+from swarmproof.judge.contradictions import BACK, CROSSED
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
 from swarmproof.judge.order.sequential import Sequential, check_sequential

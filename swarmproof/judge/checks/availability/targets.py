@@ -29,7 +29,7 @@ _WHY_HIDDEN: Final = {
 
 
 @dataclass(slots=True)
-class _Findings:
+class _Coverage:
     targets: dict[str, Reached] = field(default_factory=dict)
     #: Why the run says too little about the targets.
     gaps: list[str] = field(default_factory=list)
@@ -46,7 +46,7 @@ def check(case: Case) -> Check | None:
     """Return None if nothing was observed, or if other checks report that there was no whole load."""
     if case.latency is None or not case.load_size:
         return None
-    found, info, shared = _Findings(), case.info, shared_targets(case)
+    found, info, shared = _Coverage(), case.info, shared_targets(case)
     if case.traffic:
         _examine_processes(case, case.latency, Reach(case, case.traffic), found)
     if pods := [target for target in info.targets if target.entrances is not None]:
@@ -83,7 +83,7 @@ def check(case: Case) -> Check | None:
     )
 
 
-def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _Findings) -> None:
+def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _Coverage) -> None:
     members, levels = reach.members.values(), found.targets
     for member in members:
         levels[member.target] = max(levels.get(member.target, Reached.NO), reach.reached[member.name])
@@ -133,7 +133,7 @@ def _unconnected(described: Sequence[TargetInfo], levels: Mapping[str, Reached],
     return [name for name in missed if name not in connected]
 
 
-def _examine_pods(case: Case, latency: LatencyStore, pods: Sequence[TargetInfo], found: _Findings) -> None:
+def _examine_pods(case: Case, latency: LatencyStore, pods: Sequence[TargetInfo], found: _Coverage) -> None:
     """The workloads of a namespace call each other, so an entrance of one serves all."""
     used, shared = [address for address, _ in case.destinations.most_common()], shared_targets(case)
     hit = {target.name for target in pods if any(member.name in case.hit_members for member in target.members)}

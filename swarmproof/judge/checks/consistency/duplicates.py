@@ -10,8 +10,16 @@ from typing import Any
 import numpy as np
 
 from swarmproof.judge.case import Case
+from swarmproof.judge.contradictions import (
+    ABORTED,
+    APPLIED_TWICE,
+    CYCLE,
+    DISAGREEING,
+    PHANTOM,
+    SPLIT_BRAIN,
+    Contradiction,
+)
 from swarmproof.judge.counterexamples.explain import counterexample
-from swarmproof.judge.findings import ABORTED, APPLIED_TWICE, CYCLE, DISAGREEING, PHANTOM, SPLIT_BRAIN, Finding
 from swarmproof.judge.history import APPEND, CAS, STATUS_FAIL, History, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural
 
@@ -43,7 +51,7 @@ def check(case: Case) -> Check:
     return answer(VALID, f"none of {plural(appends, 'append')} and {grouped(swaps)} cas was applied twice", evidence)
 
 
-def _applied_twice(case: Case) -> Iterator[tuple[Finding, int]]:
+def _applied_twice(case: Case) -> Iterator[tuple[Contradiction, int]]:
     """Yield one finding for each key, with the number of its repeated writes. Another finding may have hidden them."""
     history, lineage = case.history, case.linearizability.lineage
     known = [found for found in lineage.findings.values() if found.kind in (APPLIED_TWICE, CYCLE)]
@@ -57,7 +65,7 @@ def _applied_twice(case: Case) -> Iterator[tuple[Finding, int]]:
             yield tokens[0], len({token.rows[1] for token in tokens})
 
 
-def _tokens_twice(history: History, key: int, rows: Ints) -> Iterator[Finding]:
+def _tokens_twice(history: History, key: int, rows: Ints) -> Iterator[Contradiction]:
     """No written value is how another one begins, so a list has only one way to be taken apart."""
     writes = rows[history.is_write[rows] & (history.status[rows] != STATUS_FAIL) & (history.wrote[rows] >= 0)]
     writer = {history.text(history.wrote[row]): row for row in writes.tolist()}
@@ -77,6 +85,6 @@ def _tokens_twice(history: History, key: int, rows: Ints) -> Iterator[Finding]:
             (text[place : place + size] for size in lengths if text[place : place + size] in writer), b""
         ):
             if part in held:
-                yield Finding(key, APPLIED_TWICE, (lists[text], writer[part]))
+                yield Contradiction(key, APPLIED_TWICE, (lists[text], writer[part]))
             held.add(part)
             place += len(part)

@@ -13,13 +13,13 @@ from swarmproof.core.advice import Advised
 from swarmproof.core.listing import name_some
 from swarmproof.judge.case import Case
 from swarmproof.judge.claims import NO_LOST_WRITES
+from swarmproof.judge.contradictions import LOST, Contradiction
 from swarmproof.judge.counterexamples.explain import counterexample, moment_of
 from swarmproof.judge.counterexamples.losses import losses
 from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.data.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
 from swarmproof.judge.data.overwritten_writes import is_unverified_after, missed_writes, overwritten
 from swarmproof.judge.data.write_marks import TimedWrite, marks
-from swarmproof.judge.findings import LOST, Finding
 from swarmproof.judge.history import APPEND, NEVER, NONE, STATUS_OK, Ints
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural, share
 
@@ -152,7 +152,7 @@ def _plainest(case: Case) -> dict[str, Any]:
     latest.sort(key=lambda one: history.kind[one[1]] != APPEND)
     told = []
     for key, write, read in latest[:_KEYS_TRIED]:
-        finding = Finding(key, LOST, (write, read, *in_place_before(history, lineage, write, read)))
+        finding = Contradiction(key, LOST, (write, read, *in_place_before(history, lineage, write, read)))
         told.append(counterexample(case, finding))
         if len(told[-1]["operations"]) <= _FEWEST:
             return told[-1]

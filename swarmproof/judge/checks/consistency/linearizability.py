@@ -10,9 +10,9 @@ import numpy as np
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.contradictions import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN
 from swarmproof.judge.counterexamples.explain import counterexample
 from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
-from swarmproof.judge.findings import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN
 from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, STATUS_OK
 from swarmproof.judge.order.linearizability import Linearizability
 from swarmproof.judge.order.sequential import Sequential

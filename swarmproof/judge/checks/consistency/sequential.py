@@ -7,8 +7,8 @@ Only asked where a plan claims less than linearizability. What is meant exactly 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.consistency.linearizability import check_of_search
 from swarmproof.judge.claims import LINEARIZABLE
+from swarmproof.judge.contradictions import BACK, CROSSED, SPLIT_BRAIN
 from swarmproof.judge.counterexamples.explain import counterexample
-from swarmproof.judge.findings import BACK, CROSSED, SPLIT_BRAIN
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.verdict import Check, plural
 

@@ -33,7 +33,7 @@ _OUTPUTS: Final = ("--csv", "--html", "--json-file", "--logfile")
 
 
 @dataclass(frozen=True)
-class Finding:
+class InvalidRun:
     """`faults`: each injection by itself, by time. `suspect`: the place of the one nearest to the counterexample."""
 
     base: BasePlan
@@ -45,7 +45,7 @@ class Finding:
     recovery_s: float = 0.0
 
 
-def read_finding(path: Path, plan_file: Path | None) -> Finding:
+def read_finding(path: Path, plan_file: Path | None) -> InvalidRun:
     """Errors: RunDirectoryError, PlanError."""
     contents = read_contents(RunDirectory.open(_worst_run_in(path)))
     if contents.verdict.get("verdict") != "invalid":
@@ -64,7 +64,7 @@ def read_finding(path: Path, plan_file: Path | None) -> Finding:
         example = check.counterexample or {}
         nearest = (example.get("fault") or {}).get("id")
         suspect = list(faults).index(nearest) if nearest in faults else None
-        return Finding(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect)
+        return InvalidRun(base, kind, tuple(faults.values()), span.end_s - span.begin_s, suspect)
     except PlanError:
         raise
     except (*BROKEN, StopIteration) as error:

@@ -21,7 +21,7 @@ from swarmproof.running.search.harness_errors import HarnessError
 from swarmproof.running.search.intervals import confidence_interval, share_text
 from swarmproof.running.search.series import Series, Settings
 from swarmproof.running.search.shrink.cases import Case, Reductions
-from swarmproof.running.search.shrink.finding import Finding, read_finding
+from swarmproof.running.search.shrink.finding import InvalidRun, read_finding
 from swarmproof.running.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
 from swarmproof.running.search.summary import NOT_CHECKED, Row, Summary, reasons_of, shown_path
 from swarmproof.running.search.trial import Trial
@@ -51,7 +51,7 @@ def shrink_run(
 
 
 class _Shrinking:
-    def __init__(self, finding: Finding, series: Series, write: Path | None) -> None:
+    def __init__(self, finding: InvalidRun, series: Series, write: Path | None) -> None:
         self._finding, self._series, self._write = finding, series, write
         self._trials: dict[Case, list[Trial]] = defaultdict(list)
         base = finding.base

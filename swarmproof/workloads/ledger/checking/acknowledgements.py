@@ -15,7 +15,7 @@ from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace
 from swarmproof.records.histories.ledgers import trace_of
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.findings import LOST, Cause, Doubt, Finding
+from swarmproof.workloads.ledger.checking.discrepancies import LOST, Cause, Discrepancy, Uncertainty
 from swarmproof.workloads.ledger.checking.indeterminate import outside_faults
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Writes
 
@@ -30,7 +30,7 @@ _UNDECIDED: Final = (records.PARTIAL, records.AMBIGUOUS, records.CONTRADICTED, r
 _UNDECIDED_OUTSIDE_FAULTS: Final = (*_UNDECIDED, records.CONFIRMED, records.DIVERTED)
 
 
-def nothing_acknowledged(audit: Audit) -> Iterator[Doubt]:
+def nothing_acknowledged(audit: Audit) -> Iterator[Uncertainty]:
     """Without an acknowledged write or edit, nothing could be lost."""
     if ACKNOWLEDGED in audit.outcomes or audit.step_counts.get("changes") or audit.step_counts.get("deletions"):
         return
@@ -38,7 +38,7 @@ def nothing_acknowledged(audit: Audit) -> Iterator[Doubt]:
         why = audit.obstacle or audit.leader_gap or f"nothing was found in {leader}, so nothing had to follow"
     else:
         why = why_unacknowledged(audit.writes)
-    yield Doubt(Cause.NOTHING_ACKNOWLEDGED, why)
+    yield Uncertainty(Cause.NOTHING_ACKNOWLEDGED, why)
 
 
 def advice_for(status: int | None, login_variables: Sequence[str] = ()) -> str:
@@ -69,28 +69,28 @@ def why_unacknowledged(writes: Writes, login_variables: Sequence[str] = ()) -> s
     return Advised(f"{text} {usual}", step)
 
 
-def undecided_writes(audit: Audit) -> Iterator[Doubt]:
-    """Doubt the missing writes that may or may not have been acknowledged, and likewise the existing refused ones."""
+def undecided_writes(audit: Audit) -> Iterator[Uncertainty]:
+    """Uncertainty the missing writes that may or may not have been acknowledged, and likewise the existing refused ones."""
     writes, counted = audit.writes, audit.tally
     if audit.leader or counted is None:
         return
     doubtful = _doubtful_losses(writes, audit.of(LOST), counted.copies > 0)
     outside = outside_faults(writes, audit.asked)
-    traces = [finding.step.trace for finding in doubtful] + [
+    traces = [discrepancy.step.trace for discrepancy in doubtful] + [
         writes.trace(row)
         for row in counted.absent_indeterminate.tolist()
         if writes.causes.get(writes.refs[row]) in (_UNDECIDED_OUTSIDE_FAULTS if outside[row] else _UNDECIDED)
     ]
     if traces:
         text = f"{plural(len(traces), 'missing write')} may be lost: only the script can tell the outcome of"
-        yield Doubt(Cause.UNDECIDED, prefixed(f"{text} ", traces[0].advice()), doubtful)
+        yield Uncertainty(Cause.UNDECIDED, prefixed(f"{text} ", traces[0].advice()), doubtful)
     refused = {ref for ref, cause in writes.causes.items() if cause in (records.REFUSED_LAST, records.CONTRADICTED)}
     if refused and (rows := [row for row, ref in enumerate(writes.refs) if ref in refused and counted.copies[row]]):
         text = f"{plural(len(rows), 'existing write')} may have been refused, for example"
-        yield Doubt(Cause.UNDECIDED, prefixed(f"{text} ", writes.trace(rows[0]).advice()))
+        yield Uncertainty(Cause.UNDECIDED, prefixed(f"{text} ", writes.trace(rows[0]).advice()))
 
 
-def _doubtful_losses(writes: Writes, lost: list[Finding], is_found: Bools) -> list[Finding]:
+def _doubtful_losses(writes: Writes, lost: list[Discrepancy], is_found: Bools) -> list[Discrepancy]:
     """Return those that made only the first steps of the stored writes, led to another page, or got a 207."""
     # A 201 shows that the steps did write, and so does the script's word.
     traces = {found: trace for found in lost if 201 not in (trace := found.step.trace).statuses and not trace.by_script}
@@ -101,8 +101,8 @@ def _doubtful_losses(writes: Writes, lost: list[Finding], is_found: Bools) -> li
     beginnings = {steps[:count] for steps in complete for count in range(1, len(steps))} - complete
     pages = _pages_of_success(stored, traces.values())
     return [
-        finding
-        for finding, trace in traces.items()
+        discrepancy
+        for discrepancy, trace in traces.items()
         if _steps(trace) in beginnings
         or _destinations(trace) - pages
         or any(attempt.status == 207 for attempt in trace.last_tries)

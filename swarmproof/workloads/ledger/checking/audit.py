@@ -1,6 +1,6 @@
-"""Compares a ledger's records with its final read, and keeps the findings. Nothing changes them afterwards.
+"""Compares a ledger's records with its final read, and keeps the discrepancies. Nothing changes them afterwards.
 
-Each source of doubt then names the findings that it could explain. A violation that no doubt names is INVALID.
+Each source of doubt then names the discrepancies that it could explain. A violation that no doubt names is INVALID.
 Otherwise any doubt makes the check UNKNOWN.
 """
 
@@ -16,9 +16,9 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import SAW, STOPPED, Reading
+from swarmproof.workloads.ledger.checking.discrepancies import WRITE_KINDS, Discrepancy
 from swarmproof.workloads.ledger.checking.entries import Entries
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
-from swarmproof.workloads.ledger.checking.findings import WRITE_KINDS, Finding
 from swarmproof.workloads.ledger.checking.indeterminate import reopen
 from swarmproof.workloads.ledger.checking.tally import Tally, tally
 from swarmproof.workloads.ledger.history import INDETERMINATE, LedgerHistory, ReadProblem
@@ -50,13 +50,13 @@ class Audit:
         self.tally: Tally | None = None
         self.edits: EntryAudit | None = None
         #: By kind, in the order of their steps.
-        self.findings: dict[str, list[Finding]] = {}
+        self.discrepancies: dict[str, list[Discrepancy]] = {}
         #: Why nothing could be compared, if `tally` is None.
         self.obstacle = self._obstacle() or self._compare()
         self.orphans = self._orphans()
 
-    def of(self, *kinds: str) -> list[Finding]:
-        return [finding for kind in kinds for finding in self.findings.get(kind, ())]
+    def of(self, *kinds: str) -> list[Discrepancy]:
+        return [discrepancy for kind in kinds for discrepancy in self.discrepancies.get(kind, ())]
 
     def _outcomes(self) -> Ints:
         leader = self.leader
@@ -85,7 +85,7 @@ class Audit:
         return ledger.problem
 
     def _compare(self) -> str:
-        """Compute the findings, or return why that is impossible."""
+        """Compute the discrepancies, or return why that is impossible."""
         if (read := self.ledger.read) is None:
             return ReadProblem.NOT_READ.describe("")
         entries, required, released = self.entries, self.outcomes.copy(), []
@@ -100,10 +100,10 @@ class Audit:
             rows = np.flatnonzero(mask)
             rows = rows[np.argsort(np.asarray(self.writes.call_ns)[rows], kind="stable")]
             steps = ((row, self.writes.as_step(row)) for row in rows.tolist())
-            self.findings[kind] = [Finding(kind, step.key, row, step, final) for row, step in steps]
+            self.discrepancies[kind] = [Discrepancy(kind, step.key, row, step, final) for row, step in steps]
         if self.how.has_values or (self.entries and not self.leader):
             self.edits = EntryAudit(self.entries, self.writes, self.ledger, counted, self.asked)
-            self.findings |= self.edits.findings
+            self.discrepancies |= self.edits.discrepancies
         return ""
 
     def _orphans(self) -> "Orphans":

@@ -15,8 +15,8 @@ from swarmproof.judge.verdict import Check
 from swarmproof.records.histories.ledgers import DECLARE, PROOF
 from swarmproof.workloads.ledger.checking import acknowledgements, doubts
 from swarmproof.workloads.ledger.checking.audit import Audit
+from swarmproof.workloads.ledger.checking.discrepancies import Cause, Conclusion, Uncertainty, conclude
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
-from swarmproof.workloads.ledger.checking.findings import Cause, Conclusion, Doubt, conclude
 from swarmproof.workloads.ledger.checking.summary import as_check, with_finding
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
 
@@ -25,7 +25,7 @@ from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
 class ResourceChecker:
     """What a `Resource` adds to the check of its ledger."""
 
-    doubts: Callable[[Audit], Iterator[Doubt]]
+    doubts: Callable[[Audit], Iterator[Uncertainty]]
     #: Returns the ledger's check with its amendments, followed by further ones.
     checks: Callable[[Audit, Conclusion, Check], list[Check]]
 
@@ -57,7 +57,7 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
         name = min(waiting, key=lambda name: waiting[name].follows in waiting)
         audit = Audit(name, ledgers, asked, *leaders.get(waiting.pop(name).follows, (None, "")))
         resource: ResourceChecker | None = FEATURES["resource-checker"] if audit.ledger.resource else None
-        conclusion = conclude(audit.findings, _doubts_about(audit, resource))
+        conclusion = conclude(audit.discrepancies, _doubts_about(audit, resource))
         leaders[name] = audit, conclusion.gap
         check = as_check(audit, conclusion)
         check, *races = resource.checks(audit, conclusion, check) if resource else [check]
@@ -65,13 +65,13 @@ def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Ch
     return checks
 
 
-def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Doubt]:
+def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Uncertainty]:
     """No source changes the audit, so their order does not matter."""
     if resource:
         yield from resource.doubts(audit)
     yield from acknowledgements.nothing_acknowledged(audit)
     if audit.tally is None:
-        yield Doubt(Cause.NOT_COMPARABLE, audit.obstacle)
+        yield Uncertainty(Cause.NOT_COMPARABLE, audit.obstacle)
         return
     yield from doubts.incomplete_records(audit)
     yield from doubts.of_leader(audit)

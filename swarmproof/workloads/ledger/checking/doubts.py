@@ -9,7 +9,7 @@ from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import CHANGE, SAW
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.findings import (
+from swarmproof.workloads.ledger.checking.discrepancies import (
     CAME_BACK,
     DUPLICATED,
     LOST,
@@ -18,60 +18,60 @@ from swarmproof.workloads.ledger.checking.findings import (
     WRITE_KINDS,
     WRONG_CONTENTS,
     Cause,
-    Doubt,
-    Finding,
+    Discrepancy,
+    Uncertainty,
 )
 from swarmproof.workloads.ledger.checking.indeterminate import injected_statuses
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED
 
 
-def incomplete_records(audit: Audit) -> Iterator[Doubt]:
+def incomplete_records(audit: Audit) -> Iterator[Uncertainty]:
     """The final read cannot be matched with a write that is unrecorded, has no id, or came after it."""
     assert audit.tally is not None
     if workers := audit.asked.lost_workers:
-        yield Doubt(Cause.LOST_WORKER, f"{plural(len(workers), 'worker')} died with unrecorded writes")
+        yield Uncertainty(Cause.LOST_WORKER, f"{plural(len(workers), 'worker')} died with unrecorded writes")
     if count := int((audit.tally.missing & ~audit.tally.visible).sum()):
         text = f"the reader uses ids, but none was assigned to {plural(count, 'write')} that must exist"
-        yield Doubt(Cause.WITHOUT_ID, text)
+        yield Uncertainty(Cause.WITHOUT_ID, text)
     if not audit.leader and (late := [lost for lost in audit.of(LOST) if lost.step.return_ns >= lost.read.call_ns]):
         text = f"the final read began before the acknowledgement of {plural(len(late), 'missing write')}"
-        yield Doubt(Cause.EARLY_READ, text, late)
+        yield Uncertainty(Cause.EARLY_READ, text, late)
 
 
-def of_leader(audit: Audit) -> Iterator[Doubt]:
+def of_leader(audit: Audit) -> Iterator[Uncertainty]:
     """A follower's check is no more complete than that of the ledger it follows."""
     if (leader := audit.leader) is None:
         return
     if audit.leader_gap:
-        yield Doubt(Cause.LEADER, audit.leader_gap)
+        yield Uncertainty(Cause.LEADER, audit.leader_gap)
     # Old rows may have been deleted meanwhile, so a list that has grown too little proves no orphan.
     how, count = leader.how, audit.orphans.without_id
     if how.unmatched is not None and count > (room := how.foreign if how.has_baseline else how.unmatched):
         text = f"it has {plural(count, 'write')} without an id, but {leader.name} has only {plural(room, 'new row')}"
-        yield Doubt(Cause.LEADER, Advised(f"{text} for them", f"have the reader of {leader.name} return refs"))
+        yield Uncertainty(Cause.LEADER, Advised(f"{text} for them", f"have the reader of {leader.name} return refs"))
 
 
-def injected(audit: Audit) -> Iterator[Doubt]:
+def injected(audit: Audit) -> Iterator[Uncertainty]:
     """A status that a fault has injected is no promise of the system, although the system may send it too."""
     if not audit.asked.injected:
         return
     # An acknowledged change shows that its entry was stored, whoever answered the write.
     entries, ends_ns = audit.entries, audit.writes.ends()
     changed = set(entries.rows[entries.having(entries.acknowledged(CHANGE))].tolist())
-    doubtful: dict[Finding, int] = {}
-    for finding in (found for found in audit.of(*WRITE_KINDS) if found.kind != LOST or found.row not in changed):
-        step = finding.step._replace(return_ns=int(ends_ns[finding.row]))
-        for status in injected_statuses(step, ACKNOWLEDGED if finding.kind == LOST else REFUSED, audit.asked):
+    doubtful: dict[Discrepancy, int] = {}
+    for discrepancy in (found for found in audit.of(*WRITE_KINDS) if found.kind != LOST or found.row not in changed):
+        step = discrepancy.step._replace(return_ns=int(ends_ns[discrepancy.row]))
+        for status in injected_statuses(step, ACKNOWLEDGED if discrepancy.kind == LOST else REFUSED, audit.asked):
             # A script may repeat what it was told has not been applied.
-            if finding.kind != DUPLICATED or status in audit.origin.refused_statuses:
-                doubtful[finding] = status
-    if statuses := [*{finding.row: status for finding, status in doubtful.items()}.values(), *audit.reopened]:
+            if discrepancy.kind != DUPLICATED or status in audit.origin.refused_statuses:
+                doubtful[discrepancy] = status
+    if statuses := [*{discrepancy.row: status for discrepancy, status in doubtful.items()}.values(), *audit.reopened]:
         text = f"{plural(len(statuses), 'write')} cannot be judged: a fault injected status {statuses[0]}"
         remedy = "take it out of refused= and acknowledged=, or inject another status"
-        yield Doubt(Cause.INJECTED, Advised(f"{text}, which the script takes for an outcome", remedy), doubtful)
+        yield Uncertainty(Cause.INJECTED, Advised(f"{text}, which the script takes for an outcome", remedy), doubtful)
 
 
-def missing_setup(audit: Audit) -> Iterator[Doubt]:
+def missing_setup(audit: Audit) -> Iterator[Uncertainty]:
     """A call on a connection without the requests of `on_start` may have gone to another account or database."""
     writes, since_ns = audit.writes, audit.asked.without_setup_ns
     if since_ns is None and not writes.without_setup:
@@ -80,35 +80,35 @@ def missing_setup(audit: Audit) -> Iterator[Doubt]:
     def lacked_setup(key: str, call_ns: int, return_ns: int) -> bool:
         return any(call_ns <= at_ns <= return_ns for at_ns in writes.without_setup.get(key, ()))
 
-    def is_in_doubt(finding: Finding) -> bool:
-        row, step, read = finding.row, finding.step, finding.read
+    def is_in_doubt(discrepancy: Discrepancy) -> bool:
+        row, step, read = discrepancy.row, discrepancy.step, discrepancy.read
         return (
             (read.kind == SAW and since_ns is not None and read.return_ns >= since_ns)
-            or (row is not None and lacked_setup(finding.key, writes.call_ns[row], writes.return_ns[row]))
+            or (row is not None and lacked_setup(discrepancy.key, writes.call_ns[row], writes.return_ns[row]))
             or lacked_setup(step.key, step.call_ns, step.return_ns)
         )
 
     if doubtful := list(filter(is_in_doubt, audit.of(LOST, LOST_EDITS, CAME_BACK, WRONG_CONTENTS, STALE_READS))):
-        counts = Counter("missing write" if finding.kind == LOST else "wrong value" for finding in doubtful)
+        counts = Counter("missing write" if discrepancy.kind == LOST else "wrong value" for discrepancy in doubtful)
         what = " and ".join(plural(count, noun) for noun, count in counts.items())
-        yield Doubt(Cause.MISSING_SETUP, prefixed(f"{what} cannot be judged: ", SETUP_REMEDY), doubtful)
+        yield Uncertainty(Cause.MISSING_SETUP, prefixed(f"{what} cannot be judged: ", SETUP_REMEDY), doubtful)
 
 
-def unconfirmed_values(audit: Audit) -> Iterator[Doubt]:
+def unconfirmed_values(audit: Audit) -> Iterator[Uncertainty]:
     """Values are checked only if reads show them as they were written."""
     if (edits := audit.edits) is None:
         return
-    if finding := edits.unproved:
-        who = "saw() was never given" if finding.read.kind == SAW else "the reader never returned"
-        what = "a value" if finding.field == WHOLE else f"a value of {finding.field!r}"
+    if discrepancy := edits.unproved:
+        who = "saw() was never given" if discrepancy.read.kind == SAW else "the reader never returned"
+        what = "a value" if discrepancy.field == WHOLE else f"a value of {discrepancy.field!r}"
         text = (
-            f"{who} {what} that was written; for {finding.key} it had {label_of(finding.seen)} instead of "
-            f"{label_of(finding.written)}"
+            f"{who} {what} that was written; for {discrepancy.key} it had {label_of(discrepancy.seen)} instead of "
+            f"{label_of(discrepancy.written)}"
         )
         in_full = f"{text}; either the application does not keep it, or it is read in another form"
         remedy = "read the value in the form in which it is written, or see why it is not stored"
-        yield Doubt(Cause.UNPROVED_FIELD, Advised(text, remedy, in_full=in_full))
+        yield Uncertainty(Cause.UNPROVED_FIELD, Advised(text, remedy, in_full=in_full))
     if edits.values.unseen_edits and not edits.values.seen_edits and not audit.leader:
         remedy = f"keep some, or {'read each object after editing it' if audit.ledger.resource else 'call saw()'}"
         text = Advised("every edit was replaced or deleted before a read showed it", remedy)
-        yield Doubt(Cause.UNSEEN_EDITS, text)
+        yield Uncertainty(Cause.UNSEEN_EDITS, text)

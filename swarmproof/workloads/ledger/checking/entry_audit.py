@@ -14,15 +14,15 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, values_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, READ, SAW, WRITE
-from swarmproof.workloads.ledger.checking.entries import Entries, Entry
-from swarmproof.workloads.ledger.checking.findings import (
+from swarmproof.workloads.ledger.checking.discrepancies import (
     CAME_BACK,
     EDIT_KINDS,
     LOST_EDITS,
     STALE_READS,
     WRONG_CONTENTS,
-    Finding,
+    Discrepancy,
 )
+from swarmproof.workloads.ledger.checking.entries import Entries, Entry
 from swarmproof.workloads.ledger.checking.tally import Tally
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, Step, Writes
@@ -45,7 +45,7 @@ class EntryAudit:
         self._within_ns = int((ledger.within_s or 0) * 1e9)
         self._final = ledger.read.as_step()
         #: The first difference in a field that no read showed as it was written.
-        self.unproved: Finding | None = None
+        self.unproved: Discrepancy | None = None
         #: The acknowledged steps that name neither a write of this test nor an entry that was listed, by kind.
         self.unmatched = Counter[str]()
         #: The number of deleted entries whose ids may belong to others now.
@@ -57,24 +57,26 @@ class EntryAudit:
         exists, self._finals = self._final_state()
         #: Marks the reads that may not show their entry. In `_finals`, such a value becomes None.
         self._ignored = entries.of_kind(SAW) & self._is_follower
-        found: list[Finding] = []
+        found: list[Discrepancy] = []
         for number in np.flatnonzero(self._has_unclear_existence(exists)).tolist():
             found += self._check_existence(number, bool(exists[number]))
         self.values = ValueCheck(entries, self._ignored, self._finals, self._final, self._within_ns)
-        found += self._proved(self.values.findings)
-        stale = {finding.key for finding in found if finding.kind == STALE_READS}
+        found += self._proved(self.values.discrepancies)
+        stale = {discrepancy.key for discrepancy in found if discrepancy.kind == STALE_READS}
         self._numbers = {key: number for number, key in enumerate(entries.keys) if key in stale}
         self._shown_at = {key: self._last_reads(number) for key, number in self._numbers.items()}
         #: By key, the edits and the reads. One entry can have very many stale reads.
         self._uses: dict[str, tuple[_Calls, _Calls]] = {}
         found = self._with_losses_in_faults(found)
-        self.findings: dict[str, list[Finding]] = {kind: [] for kind in EDIT_KINDS}
+        self.discrepancies: dict[str, list[Discrepancy]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
-        for finding in sorted(found, key=lambda finding: finding.step.call_ns):
-            at_ns = {STALE_READS: finding.read.call_ns, WRONG_CONTENTS: 0}.get(finding.kind, finding.step.call_ns)
-            if (key := (finding.kind, finding.key, at_ns)) not in counted_once:
+        for discrepancy in sorted(found, key=lambda discrepancy: discrepancy.step.call_ns):
+            at_ns = {STALE_READS: discrepancy.read.call_ns, WRONG_CONTENTS: 0}.get(
+                discrepancy.kind, discrepancy.step.call_ns
+            )
+            if (key := (discrepancy.kind, discrepancy.key, at_ns)) not in counted_once:
                 counted_once.add(key)
-                self.findings[finding.kind].append(finding)
+                self.discrepancies[discrepancy.kind].append(discrepancy)
 
     def _final_state(self) -> tuple[Bools, list[Values | None]]:
         """Return whether the final read has each entry, and its value there."""
@@ -96,7 +98,7 @@ class EntryAudit:
         is_deleted = entries.having(entries.acknowledged(DELETE)) & (entries.rows >= 0)
         return np.where(exists, deleted_ns < LARGEST, ~is_deleted) | entries.having(reads[is_odd])
 
-    def _check_existence(self, number: int, exists: bool) -> Iterator[Finding]:
+    def _check_existence(self, number: int, exists: bool) -> Iterator[Discrepancy]:
         entry = self._entries[number]
         deletions, deletion = entry.deletions(), entry.final_deletion()
         done = [step for step in entry.steps if step.outcome == ACKNOWLEDGED]
@@ -108,13 +110,13 @@ class EntryAudit:
             self.maybe_restored += replace(entry, steps=done).final_deletion() is not None
         if deletion and exists:
             if deletion.return_ns < self._read.call_ns:
-                yield Finding(CAME_BACK, entry.key, entry.row, deletion, self._final)
+                yield Discrepancy(CAME_BACK, entry.key, entry.row, deletion, self._final)
             self._finals[number] = None
         elif not exists and entry.row is None and not self._was_there(entry):
             self.unmatched.update(step.kind for step in done if step.kind == (DELETE if deletions else CHANGE))
         elif not (exists or deletions) and self._is_optional(entry):  # but a change shows that it existed
             changes = (step for step in done if step.kind == CHANGE)
-            yield from (Finding(LOST_EDITS, entry.key, entry.row, step, self._final) for step in changes)
+            yield from (Discrepancy(LOST_EDITS, entry.key, entry.row, step, self._final) for step in changes)
         if not self._is_follower:
             yield from self._stale_existence(entry, self._entries.starts.item(number), deletion, exists)
 
@@ -150,7 +152,7 @@ class EntryAudit:
     def _id_uses(self) -> Counter[str | None]:
         return Counter(self._writes.ids)
 
-    def _stale_existence(self, entry: Entry, start: int, deletion: Step | None, exists: bool) -> Iterator[Finding]:
+    def _stale_existence(self, entry: Entry, start: int, deletion: Step | None, exists: bool) -> Iterator[Discrepancy]:
         """An entry that is wrong in the final read has been counted as lost, or as come back."""
         if not (reads := [(place, step) for place, step in enumerate(entry.steps, start) if step.kind == SAW]):
             return
@@ -165,21 +167,21 @@ class EntryAudit:
             if read.values == absence:
                 self._ignored[place] = True
                 if existed and write.return_ns < began_ns and not may_be_deleted:
-                    yield Finding(STALE_READS, entry.key, entry.row, write, read)
+                    yield Discrepancy(STALE_READS, entry.key, entry.row, write, read)
             elif may_be_deleted and ((server_id and self._id_uses[server_id] > 1) or _is_foreign(read.values, written)):
                 self._ignored[place] = True  # it may show another entry under the same id
             elif deletion and not exists and deletion.return_ns < began_ns:
-                yield Finding(STALE_READS, entry.key, entry.row, deletion, read)
+                yield Discrepancy(STALE_READS, entry.key, entry.row, deletion, read)
 
-    def _proved(self, findings: Sequence[Finding]) -> Iterator[Finding]:
+    def _proved(self, discrepancies: Sequence[Discrepancy]) -> Iterator[Discrepancy]:
         """A field that was never read as it was written is probably read in another form, and proves nothing."""
         matched = self.values.matched
         proved = {READ: matched[READ] | set(self._read.how.proved_fields), SAW: matched[SAW]}
-        for finding in findings:
-            if finding.field in proved[finding.read.kind] or finding.kind != WRONG_CONTENTS:
-                yield finding
+        for discrepancy in discrepancies:
+            if discrepancy.field in proved[discrepancy.read.kind] or discrepancy.kind != WRONG_CONTENTS:
+                yield discrepancy
             else:
-                self.unproved = self.unproved or finding
+                self.unproved = self.unproved or discrepancy
 
     def _last_reads(self, number: int) -> dict[str, dict[str, int]]:
         """Return, by field and digest, when the last read began that showed it. The latest come first."""
@@ -189,7 +191,7 @@ class EntryAudit:
                 last[name].setdefault(digest_of(token), step.call_ns if step.kind == SAW else LARGEST)
         return last
 
-    def has_caught_up(self, stale: Finding) -> bool:
+    def has_caught_up(self, stale: Discrepancy) -> bool:
         """Return whether the reads show that the edit was stored. A value that was sent later shows nothing."""
         if not stale.written:
             return True
@@ -200,33 +202,33 @@ class EntryAudit:
         sent_ns = self._uses_of(stale.key)[0][stale.field, latest]
         return bool(sent_ns and sent_ns[-1] < stale.read.call_ns) or self._last_shown_ns(stale) > stale.step.call_ns
 
-    def _with_losses_in_faults(self, findings: Sequence[Finding]) -> list[Finding]:
+    def _with_losses_in_faults(self, discrepancies: Sequence[Discrepancy]) -> list[Discrepancy]:
         """A stale read names the first edit that it lacks. If a fault lost that one, it may have lost later ones."""
         result, followed = [], set()
-        for finding in findings:
-            if not self._is_lost_in_fault(finding):
-                result.append(finding)
-            elif (first := (finding.key, finding.field, finding.step.call_ns)) not in followed:
+        for discrepancy in discrepancies:
+            if not self._is_lost_in_fault(discrepancy):
+                result.append(discrepancy)
+            elif (first := (discrepancy.key, discrepancy.field, discrepancy.step.call_ns)) not in followed:
                 followed.add(first)
                 lacking = (
-                    replace(finding, step=step, written=token)
-                    for step in self._entries[self._numbers[finding.key]].edits()
-                    if step.outcome == ACKNOWLEDGED and step.call_ns >= finding.step.call_ns
+                    replace(discrepancy, step=step, written=token)
+                    for step in self._entries[self._numbers[discrepancy.key]].edits()
+                    if step.outcome == ACKNOWLEDGED and step.call_ns >= discrepancy.step.call_ns
                     for name, token in fields_of(step.values)
-                    if name == finding.field
+                    if name == discrepancy.field
                 )
                 result += [replace(edit, kind=LOST_EDITS) for edit in lacking if self._is_lost_in_fault(edit)]
         return result
 
-    def _is_lost_in_fault(self, finding: Finding) -> bool:
+    def _is_lost_in_fault(self, discrepancy: Discrepancy) -> bool:
         """An edit that no read has shown since a fault is lost, although a later one may have replaced it."""
-        if finding.kind != STALE_READS or finding.step.kind != CHANGE:
+        if discrepancy.kind != STALE_READS or discrepancy.step.kind != CHANGE:
             return False
-        since_ns, until_ns = finding.step.return_ns, finding.read.call_ns - self._within_ns
+        since_ns, until_ns = discrepancy.step.return_ns, discrepancy.read.call_ns - self._within_ns
         heals = [
             fault.healed_ns for fault in self._asked.faults if fault.healed_ns and since_ns < fault.healed_ns < until_ns
         ]
-        return bool(heals) and self._last_shown_ns(finding) <= max(heals)
+        return bool(heals) and self._last_shown_ns(discrepancy) <= max(heals)
 
     def _uses_of(self, key: str) -> tuple[_Calls, _Calls]:
         if key not in self._uses:
@@ -235,7 +237,7 @@ class EntryAudit:
             self._uses[key] = _calls_by_value(sent), _calls_by_value(self.values.reads_of(entry, number))
         return self._uses[key]
 
-    def _last_shown_ns(self, stale: Finding) -> int:
+    def _last_shown_ns(self, stale: Discrepancy) -> int:
         """Return when the last read began that showed the edit, and not a later edit with the same value."""
         edits, reads = (calls[stale.field, digest_of(stale.written)] for calls in self._uses_of(stale.key))
         resent = bisect_right(edits, stale.read.call_ns)

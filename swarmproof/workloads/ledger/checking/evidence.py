@@ -13,7 +13,7 @@ from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped
 from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
-from swarmproof.workloads.ledger.checking.findings import REFUSED_EDITS, WRITE_KINDS, Finding
+from swarmproof.workloads.ledger.checking.discrepancies import REFUSED_EDITS, WRITE_KINDS, Discrepancy
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Steps, Writes
 
 #: For each kind of violation.
@@ -48,37 +48,39 @@ def at_risk(writes: Writes, asked: Asked, steps: Steps | None = None) -> list[di
     ]
 
 
-def details(writes: Writes, copies: Ints, findings: Mapping[str, Sequence[Finding]], asked: Asked) -> dict[str, Any]:
+def details(
+    writes: Writes, copies: Ints, discrepancies: Mapping[str, Sequence[Discrepancy]], asked: Asked
+) -> dict[str, Any]:
     """Return the refs, timeline marks and examples of each kind."""
     evidence: dict[str, Any] = {"marks": [], "examples": []}
-    for kind, found in findings.items():
-        keys = [finding.key if kind in WRITE_KINDS else redact(finding.key) for finding in found]
+    for kind, found in discrepancies.items():
+        keys = [discrepancy.key if kind in WRITE_KINDS else redact(discrepancy.key) for discrepancy in found]
         evidence[f"{kind}_refs"] = list(dict.fromkeys(keys))[:MAX_REFS]
-        evidence["examples"] += [_example(finding, writes, copies, asked) for finding in found[:MAX_EXAMPLES]]
+        evidence["examples"] += [_example(discrepancy, writes, copies, asked) for discrepancy in found[:MAX_EXAMPLES]]
         evidence["marks"] += marks(kind, map(_timed, keys, found), asked.start_ns)
     return evidence
 
 
-def _timed(key: str, finding: Finding) -> TimedWrite:
-    step = finding.step
+def _timed(key: str, discrepancy: Discrepancy) -> TimedWrite:
+    step = discrepancy.step
     is_acknowledged = step.outcome == ACKNOWLEDGED and step.return_ns != LARGEST
     return TimedWrite(key, step.call_ns, step.return_ns if is_acknowledged else None)
 
 
-def _example(finding: Finding, writes: Writes, copies: Ints, asked: Asked) -> dict[str, Any]:
-    step, row = finding.step, finding.row
+def _example(discrepancy: Discrepancy, writes: Writes, copies: Ints, asked: Asked) -> dict[str, Any]:
+    step, row = discrepancy.step, discrepancy.row
     example = {
-        "kind": finding.kind,
-        "ref": finding.key,
+        "kind": discrepancy.kind,
+        "ref": discrepancy.key,
         "id": None if row is None else writes.ids[row],
         "outcome": OUTCOME_NAMES[step.outcome],
         "sent_s": seconds(step.call_ns, asked),
         "fault": relative_to_fault(step.call_ns, asked),
         "request": str(step.trace),
     }
-    if finding.kind in WRITE_KINDS:
-        return example | {"attempts": writes.attempts.get(finding.key, 1), "copies": int(copies[row])}
-    return example | {"ref": redact(finding.key), "attempts": 1, "sentence": sentence(finding, writes, asked)}
+    if discrepancy.kind in WRITE_KINDS:
+        return example | {"attempts": writes.attempts.get(discrepancy.key, 1), "copies": int(copies[row])}
+    return example | {"ref": redact(discrepancy.key), "attempts": 1, "sentence": sentence(discrepancy, writes, asked)}
 
 
 def entry_name(ref: str, server_id: str | None) -> str:
@@ -86,27 +88,30 @@ def entry_name(ref: str, server_id: str | None) -> str:
     return ref if server_id is None else f"{ref} (id {server_id})"
 
 
-def sentence(finding: Finding, writes: Writes, asked: Asked) -> str:
-    step, key = finding.step, redact(entry_name(finding.key, None if finding.row is None else writes.ids[finding.row]))
-    subject = key if finding.field == WHOLE else f"{redact(finding.field)} of {key}"
+def sentence(discrepancy: Discrepancy, writes: Writes, asked: Asked) -> str:
+    step, key = (
+        discrepancy.step,
+        redact(entry_name(discrepancy.key, None if discrepancy.row is None else writes.ids[discrepancy.row])),
+    )
+    subject = key if discrepancy.field == WHOLE else f"{redact(discrepancy.field)} of {key}"
     if step.kind == DELETE:
         did = f"the deletion of {key}"
-    elif not finding.written:
+    elif not discrepancy.written:
         did = f"{'the write' if step.kind == WRITE else 'a change'} of {key}"
     else:
         did = f"{'writing' if step.kind == WRITE else 'changing'} {subject} "
-        did += f"{'as' if step.kind == WRITE else 'to'} {label_of(finding.written)}"
-    read = finding.read.source or "a user's read"
-    if finding.read.kind == SAW and finding.read.call_ns:
-        read += f" at {seconds(finding.read.call_ns, asked):.3f} s"
+        did += f"{'as' if step.kind == WRITE else 'to'} {label_of(discrepancy.written)}"
+    read = discrepancy.read.source or "a user's read"
+    if discrepancy.read.kind == SAW and discrepancy.read.call_ns:
+        read += f" at {seconds(discrepancy.read.call_ns, asked):.3f} s"
     showed = (
-        f"had {label_of(finding.seen)}"
-        if finding.seen
+        f"had {label_of(discrepancy.seen)}"
+        if discrepancy.seen
         else "had the entry"
         if step.kind == DELETE
         else "lacked the entry"
     )
-    link = "and" if finding.kind == REFUSED_EDITS else "but"
+    link = "and" if discrepancy.kind == REFUSED_EDITS else "but"
     return f"{did}, {when_sent(step, asked)}, was {OUTCOME_NAMES[step.outcome]}, {link} {read} {showed}"
 
 

@@ -16,8 +16,15 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, OutsideRequests
 from swarmproof.workloads.ledger.checking import old_untracked
 from swarmproof.workloads.ledger.checking.audit import Audit
+from swarmproof.workloads.ledger.checking.discrepancies import (
+    LOST,
+    LOST_EDITS,
+    STALE_READS,
+    WRONG_CONTENTS,
+    Cause,
+    Uncertainty,
+)
 from swarmproof.workloads.ledger.checking.evidence import entries
-from swarmproof.workloads.ledger.checking.findings import LOST, LOST_EDITS, STALE_READS, WRONG_CONTENTS, Cause, Doubt
 from swarmproof.workloads.ledger.checking.side_effects import Named, is_harmless
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED
 from swarmproof.workloads.ledger.request_paths import shape_of
@@ -28,7 +35,7 @@ _EFFECTS: Final = {"DELETE": DELETE, "PUT": CHANGE, "PATCH": CHANGE}
 _SAMPLED_BLOCKS: Final = 100
 
 
-def outside_edits(audit: Audit) -> Iterator[Doubt]:
+def outside_edits(audit: Audit) -> Iterator[Uncertainty]:
     if audit.leader or audit.tally is None:
         return
     yield from _Excuses(audit, DELETE, LOST).doubts()
@@ -36,23 +43,25 @@ def outside_edits(audit: Audit) -> Iterator[Doubt]:
 
 
 class _Excuses:
-    """For the findings that one effect, `DELETE` or `CHANGE`, would explain."""
+    """For the discrepancies that one effect, `DELETE` or `CHANGE`, would explain."""
 
-    def __init__(self, audit: Audit, effect: str, *finding_kinds: str) -> None:
+    def __init__(self, audit: Audit, effect: str, *discrepancy_kinds: str) -> None:
         assert audit.tally is not None
         self._audit, self._effect, self._tally = audit, effect, audit.tally
-        self._findings = audit.of(*finding_kinds)
+        self._discrepancies = audit.of(*discrepancy_kinds)
         faults_ns = [fault.effect_ns for fault in audit.asked.faults]
-        self._findings.sort(key=lambda found: -min((abs(found.step.call_ns - at_ns) for at_ns in faults_ns), default=0))
-        #: By ref, from when on a request can have caused its findings. Those furthest from a fault come first.
+        self._discrepancies.sort(
+            key=lambda found: -min((abs(found.step.call_ns - at_ns) for at_ns in faults_ns), default=0)
+        )
+        #: By ref, from when on a request can have caused its discrepancies. Those furthest from a fault come first.
         self._wrong: dict[str, int] = {}
-        for finding in self._findings:
-            at_ns = 0 if finding.kind == WRONG_CONTENTS else finding.step.call_ns
-            self._wrong[finding.key] = min(at_ns, self._wrong.get(finding.key, at_ns))
+        for discrepancy in self._discrepancies:
+            at_ns = 0 if discrepancy.kind == WRONG_CONTENTS else discrepancy.step.call_ns
+            self._wrong[discrepancy.key] = min(at_ns, self._wrong.get(discrepancy.key, at_ns))
         #: Those of them that no request explains yet.
         self._open = dict(self._wrong)
 
-    def doubts(self) -> Iterator[Doubt]:
+    def doubts(self) -> Iterator[Uncertainty]:
         audit = self._audit
         kinds = [OutsideRequests(*fields) for fields in audit.how.outside]
         kinds = [*kinds, *old_untracked.converted(audit.ledger, audit.everyone)] if self._wrong else []
@@ -78,7 +87,7 @@ class _Excuses:
         elif counts[""] and not self._wrong and not (self._effect == DELETE and audit.how.lookup):
             yield self._doubt([], "")  # a list that never showed a key cannot show its edit
 
-    def _doubt(self, keys: Sequence[str], request: str) -> Doubt:
+    def _doubt(self, keys: Sequence[str], request: str) -> Uncertainty:
         """Without a request, the cause is the blocks whose keys the reader does not know."""
         chosen, block = set(keys), f"{self._effect}() block"
         self._open = {key: at_ns for key, at_ns in self._open.items() if key not in chosen}
@@ -91,7 +100,9 @@ class _Excuses:
             text = prefixed(f"{plural(len(chosen), 'missing write')} may have been deleted: ", text)
         elif chosen:
             text = prefixed(f"{entries(len(chosen))} with other contents may have been changed: ", text)
-        return Doubt(Cause.OUTSIDE_EDIT, text, [finding for finding in self._findings if finding.key in chosen])
+        return Uncertainty(
+            Cause.OUTSIDE_EDIT, text, [discrepancy for discrepancy in self._discrepancies if discrepancy.key in chosen]
+        )
 
     def _named_by(self, kind: OutsideRequests) -> list[str]:
         """Each place in the requests is judged by itself: one member may hold the id, and another a quantity."""

@@ -19,13 +19,13 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.acknowledgements import advice_for, why_unacknowledged
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.checker import ResourceChecker
-from swarmproof.workloads.ledger.checking.findings import (
+from swarmproof.workloads.ledger.checking.discrepancies import (
     LOST_EDITS,
     STALE_READS,
     WRONG_CONTENTS,
     Cause,
     Conclusion,
-    Doubt,
+    Uncertainty,
 )
 from swarmproof.workloads.ledger.checking.resource_history import ResourceFacts
 from swarmproof.workloads.ledger.checking.reused_ids import digests
@@ -59,21 +59,21 @@ def deleted_unread(facts: ResourceFacts, asked: Asked) -> int:
     return sum(span is None or _has_fault(asked, *span) for span in facts.blind_deletions)
 
 
-def resource_doubts(audit: Audit) -> Iterator[Doubt]:
-    """Doubt all findings if the requests of a resource are not understood, and a pass if too much was left out."""
+def resource_doubts(audit: Audit) -> Iterator[Uncertainty]:
+    """Doubt all discrepancies if a resource's requests are not understood, and a pass if too much was left out."""
     ledger, facts = audit.ledger, audit.ledger.resource
     assert isinstance(facts, ResourceFacts)
-    findings, why = audit.of(*audit.findings), facts.doubt
+    discrepancies, why = audit.of(*audit.discrepancies), facts.doubt
     excuses = facts.excuses | {name for name, span in facts.expiries.items() if not _has_fault(audit.asked, *span)}
     if not facts.proof:
         why = _why_unproved(ledger, facts)
-    elif excuses and not why and any(finding.kind != STALE_READS for finding in findings):
+    elif excuses and not why and any(discrepancy.kind != STALE_READS for discrepancy in discrepancies):
         why = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
         why = Advised(why, f'if it removes nothing, add harmless=["{min(excuses)}"]')
     if why:
-        yield Doubt(Cause.UNRELIABLE_RESOURCE, why, findings)
+        yield Uncertainty(Cause.UNRELIABLE_RESOURCE, why, discrepancies)
     else:
-        yield from (Doubt(Cause.UNCHECKED_OBJECTS, text) for text in _unchecked_objects(audit, facts))
+        yield from (Uncertainty(Cause.UNCHECKED_OBJECTS, text) for text in _unchecked_objects(audit, facts))
 
 
 def _why_unproved(ledger: LedgerHistory, facts: ResourceFacts) -> str:

@@ -14,11 +14,11 @@ from swarmproof.judge.weighing import stating
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead
 from swarmproof.records.run.observations import Observation
+from swarmproof.workloads.ledger.checking import discrepancies as kinds
 from swarmproof.workloads.ledger.checking import evidence, indeterminate
-from swarmproof.workloads.ledger.checking import findings as kinds
 from swarmproof.workloads.ledger.checking.audit import Audit
+from swarmproof.workloads.ledger.checking.discrepancies import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, entries
-from swarmproof.workloads.ledger.checking.findings import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, ReadProblem, Step
 
 #: The names of counterexamples.
@@ -41,9 +41,9 @@ def as_check(audit: Audit, conclusion: Conclusion) -> Check:
     example: dict[str, Any] | None = None
     if conclusion.verdict == INVALID:
         reason = ", and ".join(_violations(audit, conclusion, facts))
-        finding = next(found[0] for found in conclusion.proven.values() if found)
-        text = facts["examples"][0].get("sentence") or _write_sentence(audit, finding.step, facts["examples"][0])
-        example = {"kind": _NAMES[finding.kind], LEDGER: audit.name, "sentence": text, "operations": []}
+        discrepancy = next(found[0] for found in conclusion.proven.values() if found)
+        text = facts["examples"][0].get("sentence") or _write_sentence(audit, discrepancy.step, facts["examples"][0])
+        example = {"kind": _NAMES[discrepancy.kind], LEDGER: audit.name, "sentence": text, "operations": []}
     else:
         reason = conclusion.doubts[0].text if conclusion.doubts else _why_valid(audit, facts)
     call = np.asarray(audit.writes.call_ns)
@@ -86,7 +86,9 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
     """A count is None if it is unknown."""
     ledger, outcomes = audit.ledger, audit.outcomes.copy()
     if injected := conclusion.doubt(Cause.INJECTED):
-        outcomes[np.array([found.row for found in injected.findings if found.kind != DUPLICATED], int)] = INDETERMINATE
+        outcomes[np.array([found.row for found in injected.discrepancies if found.kind != DUPLICATED], int)] = (
+            INDETERMINATE
+        )
     facts: dict[str, Any] = {
         LEDGER: audit.name,
         "follows": ledger.follows,
@@ -106,7 +108,7 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
         facts |= {"lost_writes": lost, "duplicated_writes": facts[DUPLICATED], "lost_at_least": False}
     if conclusion.gap:
         facts |= {"lost_at_least": True, LOST: facts[LOST] or None}
-    if injected and injected.findings:
+    if injected and injected.discrepancies:
         facts[DUPLICATED] = facts[DUPLICATED] or None
     return facts
 
@@ -160,8 +162,8 @@ def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) 
             yield _never_shown(stale, "other edit" if facts.get(kinds.LOST_EDITS) else "edit")
 
 
-def _never_shown(stale: Sequence[kinds.Finding], noun: str) -> str:
-    edits = len({(finding.key, finding.step.call_ns) for finding in stale})
+def _never_shown(stale: Sequence[kinds.Discrepancy], noun: str) -> str:
+    edits = len({(discrepancy.key, discrepancy.step.call_ns) for discrepancy in stale})
     return f"{plural(edits, noun)} did not read back and may be lost"
 
 
@@ -267,7 +269,7 @@ def _unchecked_contents(audit: Audit, facts: Mapping[str, Any]) -> Iterator[str]
         yield f"whether {entries(edits.reused_ids, 'deleted ')} of {name} came back: others may have their ids"
 
 
-def _edit_observations(audit: Audit, stale: Sequence[kinds.Finding]) -> Iterator[Observation]:
+def _edit_observations(audit: Audit, stale: Sequence[kinds.Discrepancy]) -> Iterator[Observation]:
     """Report stale reads, and changes and deletions without a clear outcome."""
     name, ledger, asked = audit.name, audit.ledger, audit.asked
     if audit.edits and stale:

@@ -17,15 +17,15 @@ from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools, Ints
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, READ, SAW, WRITE
-from swarmproof.workloads.ledger.checking.entries import Entries, Entry
-from swarmproof.workloads.ledger.checking.field_columns import field_columns
-from swarmproof.workloads.ledger.checking.findings import (
+from swarmproof.workloads.ledger.checking.discrepancies import (
     LOST_EDITS,
     REFUSED_EDITS,
     STALE_READS,
     WRONG_CONTENTS,
-    Finding,
+    Discrepancy,
 )
+from swarmproof.workloads.ledger.checking.entries import Entries, Entry
+from swarmproof.workloads.ledger.checking.field_columns import field_columns
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, REFUSED, Step
 
 #: The fields of so many entries fit in the processor's cache.
@@ -95,7 +95,7 @@ class ValueCheck:
     ) -> None:
         self._entries, self._ignored, self._finals = entries, ignored, finals
         self._final, self._within_ns = final, within_ns
-        self.findings: list[Finding] = []
+        self.discrepancies: list[Discrepancy] = []
         #: The fields of which a final read, or a user's read, showed a value that had been written.
         self.matched: dict[str, set[str]] = {READ: set(), SAW: set()}
         #: How many entries were compared with the final read, and how many had a field with an unknown first value.
@@ -122,7 +122,7 @@ class ValueCheck:
         for name in filter(names.__contains__, edits):
             found = list(judge_field(edits[name], reads[name], self._within_ns))
             for kind, (edit, token), (read, seen) in reversed(found):
-                self.findings.append(Finding(kind, entry.key, entry.row, edit, read, name, token, seen))
+                self.discrepancies.append(Discrepancy(kind, entry.key, entry.row, edit, read, name, token, seen))
 
     def _screen(self, first: int, end: int) -> dict[int, list[str]]:
         """Count what the reads of these entries showed. Returns, by entry, the fields that need `judge_field`."""

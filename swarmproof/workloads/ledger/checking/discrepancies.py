@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.workloads.ledger.history import Step
 
-#: The kinds of finding, which are also keys of the evidence.
+#: The kinds of discrepancy, which are also keys of the evidence.
 LOST: Final = "lost"
 DUPLICATED: Final = "duplicated"
 REFUSED_PRESENT: Final = "refused_present"
@@ -23,7 +23,7 @@ EDIT_KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE
 
 
 @dataclass(slots=True, eq=False)
-class Finding:
+class Discrepancy:
     """A read that contradicts a step."""
 
     kind: str
@@ -61,36 +61,39 @@ class Cause(IntEnum):
 _LEAVE_COUNTS_EXACT: Final = (Cause.NOTHING_ACKNOWLEDGED, Cause.UNCHECKED_OBJECTS)
 
 
-class Doubt(NamedTuple):
+class Uncertainty(NamedTuple):
     """Why the check is incomplete. Any doubt rules out VALID."""
 
     cause: Cause
     #: What is in doubt, and what the user can do about it.
     text: str
     #: Those that prove nothing because of it.
-    findings: Collection[Finding] = ()
+    discrepancies: Collection[Discrepancy] = ()
 
 
 class Conclusion(NamedTuple):
     verdict: str
-    #: For each kind that was looked for, the findings that are not in doubt.
-    proven: Mapping[str, Sequence[Finding]]
+    #: For each kind that was looked for, the discrepancies that are not in doubt.
+    proven: Mapping[str, Sequence[Discrepancy]]
     #: In the order of their causes.
-    doubts: Sequence[Doubt]
+    doubts: Sequence[Uncertainty]
 
     @property
     def gap(self) -> str:
         """Why there may be more violations than were proven, or ""."""
         return next((doubt.text for doubt in self.doubts if doubt.cause not in _LEAVE_COUNTS_EXACT), "")
 
-    def doubt(self, cause: Cause) -> Doubt | None:
+    def doubt(self, cause: Cause) -> Uncertainty | None:
         return next((doubt for doubt in self.doubts if doubt.cause is cause), None)
 
 
-def conclude(findings: Mapping[str, Sequence[Finding]], doubts: Iterable[Doubt]) -> Conclusion:
+def conclude(discrepancies: Mapping[str, Sequence[Discrepancy]], doubts: Iterable[Uncertainty]) -> Conclusion:
     """Stale reads decide nothing here: they become an observation, which a plan may tolerate."""
     ordered = sorted(doubts, key=lambda doubt: doubt.cause)
-    doubted = {finding for doubt in ordered for finding in doubt.findings}
-    proven = {kind: [finding for finding in found if finding not in doubted] for kind, found in findings.items()}
+    doubted = {discrepancy for doubt in ordered for discrepancy in doubt.discrepancies}
+    proven = {
+        kind: [discrepancy for discrepancy in found if discrepancy not in doubted]
+        for kind, found in discrepancies.items()
+    }
     is_violated = any(found for kind, found in proven.items() if kind != STALE_READS)
     return Conclusion(INVALID if is_violated else UNKNOWN if ordered else VALID, proven, ordered)

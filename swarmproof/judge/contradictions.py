@@ -1,6 +1,6 @@
-"""What can be held against a history: every kind of finding, by name.
+"""The ways in which a history of keys can contradict a consistency model.
 
-The names stand in verdict.json (``kind`` of a counterexample, ``kinds`` in the evidence).
+The names appear in verdict.json (``kind`` of a counterexample, ``kinds`` in the evidence).
 """
 
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ CROSSED: Final = "different orders"
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class Contradiction:
     """One thing that could not have happened. ``rows`` are rows of the history; -1 stands for the initial value."""
 
     key: int
