@@ -5,8 +5,8 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.judge.finding import Finding, LostWrites
 from swarmproof.judge.kinds import (
     FAULTS,
     NOTHING_EXAMINED,
@@ -25,8 +25,6 @@ from swarmproof.judge.questions import (
     TEST,
     UNKNOWN,
     VALID,
-    Finding,
-    LostWrites,
     Question,
 )
 from swarmproof.records.run.service_kinds import in_one_line
@@ -109,9 +107,9 @@ class Decision:
 
 def decide(findings: Iterable[Finding]) -> Decision:
     """The worst finding gives the verdict and the exit code. The findings of a decision can be passed again."""
-    found = list(dict.fromkeys(_completed(findings)))
+    found = list(dict.fromkeys(_with_next_steps(findings)))
     if not any(finding.effect in (INVALID, UNKNOWN, VALID) for finding in found):
-        found += _completed([Finding(TEST, NOTHING_EXAMINED, "", UNKNOWN, "there is nothing to check")])
+        found += _with_next_steps([Finding(TEST, NOTHING_EXAMINED, "", UNKNOWN, "there is nothing to check")])
     found.sort(key=_importance)
     verdict = next(finding.effect for finding in found if finding.effect in (INVALID, UNKNOWN, VALID))
     answers = {question: _answer(question, found) for question in Question}
@@ -120,15 +118,15 @@ def decide(findings: Iterable[Finding]) -> Decision:
 
 def harness_error(problem: str, kind: str = HARNESS_ERROR) -> Finding:
     """Return the finding for something that kept swarmproof from running or reporting the test."""
-    text = Advised.of(problem)
-    return Finding(TEST, kind, "", HARNESS_ERROR, in_one_line(text.sentence), text.next_step)
+    return Finding(TEST, kind, "", HARNESS_ERROR, in_one_line(problem))
 
 
-def _completed(findings: Iterable[Finding]) -> Iterator[Finding]:
+def _with_next_steps(findings: Iterable[Finding]) -> Iterator[Finding]:
+    """Yield the findings and their consequences. A failure without specific advice gets the remedy of its kind."""
     for finding in findings:
         default = default_next_step(finding.kind, finding.effect) if finding.effect in FAILING else ""
         yield replace(finding, next_step=finding.next_step or default, consequences=())
-        yield from _completed(finding.consequences)
+        yield from _with_next_steps(finding.consequences)
 
 
 def _importance(finding: Finding) -> tuple[int, ...]:
@@ -179,6 +177,7 @@ def _by_cause(findings: Sequence[Finding]) -> tuple[Finding, ...]:
 
 
 def _follows_from(finding: Finding, cause: Finding) -> bool:
+    """Return whether `finding` is a symptom of `cause`."""
     if cause.effect not in FAILING or finding.effect == VALID:
         return False
     if finding.kind == cause.kind:  # two checks have seen the same thing
@@ -189,7 +188,7 @@ def _follows_from(finding: Finding, cause: Finding) -> bool:
         return finding.check != cause.check and (is_general or len(subjects) < 2) and not finding.loss
     if finding.effect == INVALID and finding.question in (REPLIES, DATA) and cause.question != DATA:
         return False  # no outage excuses a wrong result
-    # A remedy of its own, such as a login for the reader, shows a cause of its own, unless nothing was reached.
-    has_remedy = finding.next_step not in (cause.next_step, default_next_step(finding.kind, finding.effect))
-    is_separate = has_remedy and finding.question in (REPLIES, DATA) and not kind_of(cause.kind).stops_all_requests
-    return finding.kind in kind_of(cause.kind).causes and not is_separate
+    # A wrong login of the reader, for example, remains to be fixed after the outage. So does what was only noted.
+    has_separate_cause = finding.question in (REPLIES, DATA) and (finding.is_diagnosed or finding.effect == NOTED)
+    kind = kind_of(cause.kind)
+    return finding.kind in kind.causes and (kind.stops_all_requests or not has_separate_cause)

@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, Claim, claim_in, stated_in
 from swarmproof.judge.data.lost_writes import lost_writes
 from swarmproof.judge.data.older_data import older_data
@@ -28,7 +29,7 @@ from swarmproof.judge.outages.periods import Incident
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, gathered, run_events
-from swarmproof.judge.verdict import Check, Examined, plural
+from swarmproof.judge.verdict import Examined, plural
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.ledgers import LEDGER
@@ -110,8 +111,8 @@ class Case:
         self.damage = run.damage if isinstance(run, SalvagedRun) else dict(self.info.damaged_files)
         #: How many operations an earlier check counted; only read for a run without a list of its files.
         self.operations_before = 0
-        #: The results of `beside_keys.checks` by workload. The invariants need those of the ledgers too.
-        self.workload_checks: dict[str, list[Check]] = {}
+        #: The results of `beside_keys.assess` by workload. The invariants need those of the ledgers too.
+        self.workload_checks: dict[str, list[Assessment]] = {}
 
     @classmethod
     def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":

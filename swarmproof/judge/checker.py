@@ -1,24 +1,34 @@
-"""The interface of a workload's checker, for runs and history files alike."""
+"""The interface of a workload's checker, for runs and history files alike.
+
+Built-in checkers define the `assess` methods, and plugins the `check` methods. By default each `check` method derives
+its result from its `assess` method, so that a plugin can extend a built-in checker. The judge calls a `check` method
+only if a subclass has defined it.
+"""
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from inspect import getattr_static
 from typing import Any, ClassVar, Final
 
 from swarmproof.core.registry import PluginError, load_class
-from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL, claim_for, conclude
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL, claim_for, verdict_on_claims
 from swarmproof.judge.data.loss_counts import end_ns
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.formats import OWN, Format
-from swarmproof.judge.gaps import lost_workers
+from swarmproof.judge.gaps import with_lost_workers
+from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import NOTHING_EXAMINED
+from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.questions import DATA
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.judge.transactions.levels import LEVELS, SERIALIZABLE
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, Verdict, plural
-from swarmproof.judge.weighing import Doubt, weigh
+from swarmproof.judge.weighing import doubt_pass
 from swarmproof.records.histories.history import is_write
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
@@ -118,7 +128,7 @@ class Checker:
 
         Errors: HistoryError, TypeError or ValueError for operations that the workload does not have.
         """
-        raise NotImplementedError
+        return as_checks(self.assess(events, asked))
 
     def resembles(self, events: Sequence[Event]) -> bool:
         """Whether a history file that begins with these events, and has no `signs`, is one of this workload."""
@@ -134,7 +144,7 @@ class Checker:
 
     def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
         """Return the checks for a run. Override it only to read the packed form of `WorkloadSpec.pack`."""
-        return self.check_events(events.others[self.name], asked)
+        return as_checks(self.assess_run(events, asked))
 
     def judge(self, history: Recording) -> Verdict:
         """Return the verdict on a history file, for `swarmproof check`."""
@@ -142,9 +152,13 @@ class Checker:
         asked = Asked(claim_for(self.name, history.claims), initial=initial, timed=history.format.timed)
         is_own = history.format is OWN
         asked = replace(asked, lost_workers=history.lost, is_foreign=not is_own, is_stated=bool(history.claims))
-        checks, count = self.check_file(history.events, asked, history.omissions, is_own_format=is_own)
+        if _defines(self, "check_file"):
+            returned, count = self.check_file(history.events, asked, history.omissions, is_own_format=is_own)
+            checks = list(map(assessment_of, returned))
+        else:
+            checks, count = self.assess_file(history.events, asked, history.omissions, is_own_format=is_own)
         lost = () if self.handles_gaps else history.lost
-        verdict = conclude({self.name: [weigh(check, lost_workers(lost)) for check in checks]}, history.claims)
+        verdict = verdict_on_claims({self.name: [with_lost_workers(check, lost) for check in checks]}, history.claims)
         verdict.operations = count
         return verdict
 
@@ -152,21 +166,38 @@ class Checker:
         self, events: Iterator[Event], asked: Asked, omissions: list[str], *, is_own_format: bool
     ) -> tuple[list[Check], int]:
         """Return a history file's checks and its number of operations. Add what is unchecked to `omissions`."""
+        assessments, count = self.assess_file(events, asked, omissions, is_own_format=is_own_format)
+        return as_checks(assessments), count
+
+    def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+        """Call `check`, and add what each check examined. Without an acknowledged write, valid becomes unknown."""
+        return as_checks(self.assess_events(events, asked))
+
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+        """The internal form of `check`."""
+        raise NotImplementedError
+
+    def assess_run(self, events: RunEvents, asked: Asked) -> list[Assessment]:
+        """The internal form of `check_run`."""
+        return results_of_events(self, events.others[self.name], asked)
+
+    def assess_file(
+        self, events: Iterator[Event], asked: Asked, omissions: list[str], *, is_own_format: bool
+    ) -> tuple[list[Assessment], int]:
+        """The internal form of `check_file`."""
         listed = list(self.normalize(events))
         if nil_reads := sum(event.what == "read" and event.status == OK and not event.told for event in listed):
             omissions.append(f"{plural(nil_reads, 'read')} of nil (record an empty result as [], {{}} or 0)")
-        return self.check_events(listed, asked), len(listed)
+        return results_of_events(self, listed, asked), len(listed)
 
     @without_gc()
-    def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        """Call `check`, and add what each check examined. Without an acknowledged write, valid becomes unknown."""
+    def assess_events(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+        """The internal form of `check_events`."""
         if asked.start_ns is None:
             asked = replace(asked, start_ns=min((event.call_ns for event in events), default=0))
-        checks = self._well_formed(self.check(events, asked))
+        checks = results_of(self, events, asked)
         of_data = installed()[self.name].claims.get(NO_LOST_WRITES, ()) if self.name in installed() else ()
-        checks = [
-            replace(check, question=check.question or DATA) if check.name in of_data else check for check in checks
-        ]
+        checks = [_about_data(check) if check.name in of_data else check for check in checks]
         done = [event for event in events if event.status == OK]
         period = (min(one.call_ns for one in done), max(map(end_ns, done))) if done else None
         examined = examined_of(
@@ -174,7 +205,7 @@ class Checker:
         )
         read = {one.node for one in done if one.final}
         has_writes = any(is_write(self.name, one.what, one.value) for one in done)
-        return [completed(check, examined, read, has_writes=has_writes) for check in checks]
+        return [with_examined(check, examined, read, has_writes=has_writes) for check in checks]
 
     def _well_formed(self, returned: object) -> list[Check]:
         """A malformed check would otherwise fail later, in the verdict's file or the report. Errors: TypeError."""
@@ -192,6 +223,38 @@ class Checker:
             if SPECS.plugin(self.name):
                 json.dumps([one.to_json(), Verdict([one]).decision.to_json()])
         return checks
+
+
+def results_of(checker: Checker, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+    """Call a plugin's `check`, or else `assess`."""
+    if _defines(checker, "check"):
+        return list(map(assessment_of, checker._well_formed(checker.check(events, asked))))
+    return checker.assess(events, asked)
+
+
+def results_of_events(checker: Checker, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+    """Call a plugin's `check_events`, or else `assess_events`."""
+    if _defines(checker, "check_events"):
+        return list(map(assessment_of, checker.check_events(events, asked)))
+    return checker.assess_events(events, asked)
+
+
+def results_of_run(checker: Checker, events: RunEvents, asked: Asked) -> list[Assessment]:
+    """Call a plugin's `check_run`, or else `assess_run`."""
+    if _defines(checker, "check_run"):
+        return list(map(assessment_of, checker.check_run(events, asked)))
+    return checker.assess_run(events, asked)
+
+
+def _defines(checker: Checker, method: str) -> bool:
+    return getattr_static(checker, method) is not getattr_static(Checker, method)
+
+
+def _about_data(check: Assessment) -> Assessment:
+    """A check that establishes "no lost writes" answers the question about the data, unless it states another."""
+    if check.stated_question or check.headline.question != check.question:
+        return check
+    return replace(check.with_headline(replace(check.headline, question=DATA)), stated_question=DATA)
 
 
 def checker_of(workload: str) -> Checker:
@@ -221,10 +284,11 @@ def node_labels(nodes: Iterable[int | None]) -> tuple[str, ...]:
     return tuple(f"n{node}" for node in sorted(filter(None, nodes)))
 
 
-def completed(check: Check, examined: Examined, read: Iterable[int | None], *, has_writes: bool) -> Check:
+def with_examined(check: Assessment, examined: Examined, read: Iterable[int | None], *, has_writes: bool) -> Assessment:
     """Return the check with what it examined. `read`: the nodes that answered final reads."""
     if check.examined is not None:
         nodes = node_labels(read) or examined.nodes
         examined = replace(examined, operations=check.examined.operations, what=check.examined.what, nodes=nodes)
-    doubts = [] if has_writes else [Doubt(NOTHING_EXAMINED, "no write was acknowledged, so the reads prove nothing")]
-    return weigh(replace(check, examined=examined), doubts)
+    check = replace(check, examined=examined)
+    doubt = Finding.of(NOTHING_EXAMINED, UNKNOWN, "no write was acknowledged, so the reads prove nothing")
+    return check if has_writes else doubt_pass(check, doubt)

@@ -9,18 +9,22 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO, Any, Final
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, claim_in, stated_in
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign import own
 from swarmproof.judge.history import read_history
-from swarmproof.judge.judging import checks_of_run, verdict_of
+from swarmproof.judge.judging import assess_run, verdict_of
+from swarmproof.judge.observations.rulings import Ruling
 from swarmproof.judge.run_events import as_line, gathered, with_models
-from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict, plural
+from swarmproof.judge.verdict import INVARIANT, NOT_APPLICABLE, SEVERITY, Check, Verdict, plural
 from swarmproof.records.histories.events import read_event_fields
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
+from swarmproof.records.run import old_texts
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
@@ -48,7 +52,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         damaged_files=case.damage or None,  # type: ignore[arg-type]
     ).to_json()
     header |= case.info.only_final_reads().to_json()  # with its damage, for a reader that ignores `checks`
-    header["checks"] = [check.to_result() for check in checks_of_run(case) if check.verdict != NOT_APPLICABLE]
+    header["checks"] = [header_entry(check) for check in assess_run(case) if check.verdict != NOT_APPLICABLE]
     if LEDGER in case.workloads:
         header["fault_periods"] = case.fault_periods
     if keys := case.older_data.get(KEYS):
@@ -74,7 +78,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
 def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verdict:
     """`claims` replaces the claim in the header. Errors: HistoryError."""
     try:
-        recorded = [Check.from_result(one) for one in header.get("checks", ())]
+        recorded = [recorded_check(one) for one in header.get("checks", ())]
         periods = [FaultPeriod(*one) for one in header.get("fault_periods", ())]
         older = dict(header.get("objects_with_older_data", ())) | {KEYS: header.get("keys_with_older_data", ())}
         older = {workload: list(map(str, names)) for workload, names in older.items()}
@@ -99,6 +103,30 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
     verdict = verdict_of(case, recorded)
     verdict.taken_for = f"JSON lines of swarmproof, {' and '.join(case.workloads)}" if events else ""
     return verdict
+
+
+def header_entry(check: Assessment) -> dict[str, Any]:
+    """Leave out the evidence, whose size has no bound."""
+    entry = {name: getattr(check, name) for name in ("name", "verdict", "reason", "brief", "not_checked", "family")}
+    entry["findings"] = [finding.to_json() for finding in check.all_findings()]
+    return entry | ({"observations": [ruling.to_json() for ruling in check.rulings]} if check.rulings else {})
+
+
+def recorded_check(entry: dict[str, Any]) -> Check:
+    """Errors: KeyError, TypeError or ValueError for what `header_entry` did not write."""
+    name, verdict, reason, brief = (str(entry[key]) for key in ("name", "verdict", "reason", "brief"))
+    if verdict not in SEVERITY:
+        raise ValueError(f"there is no verdict {verdict}")
+    return Check(
+        name,
+        verdict,
+        reason,
+        brief=brief,
+        not_checked=tuple(map(str, entry["not_checked"])),
+        rulings=tuple(map(Ruling.from_json, entry.get("observations", ()))),
+        family=str(entry.get("family", INVARIANT if old_texts.is_invariant(name) else "")),
+        findings=tuple(map(Finding.from_json, entry.get("findings", ()))),
+    )
 
 
 def _write_line(line: dict[str, Any], file: IO[str]) -> None:

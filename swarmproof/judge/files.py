@@ -14,10 +14,10 @@ from swarmproof.judge.exports import judge_export
 from swarmproof.judge.foreign import registers
 from swarmproof.judge.foreign.events import READS, WRITES, Event
 from swarmproof.judge.foreign.formats import OWN, Format, beginning_of, first_of_own, format_of, header_of, read_events
-from swarmproof.judge.gaps import in_history, lost_workers
+from swarmproof.judge.gaps import with_history_damage, with_lost_workers
 from swarmproof.judge.judging import judge_operations
+from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.verdict import Verdict
-from swarmproof.judge.weighing import weigh
 from swarmproof.records.histories.operations import OPS, HistoryError
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import SPECS, installed
@@ -59,7 +59,7 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
         verdict = judge_export(path, header, claims)
     else:
         verdict = _judge_history(path, found, model, initial, claims or stated_in(header))
-        verdict.checks = [weigh(*in_history(check, info.damaged_files)) for check in verdict.checks]
+        verdict.checks = as_checks(with_history_damage(check, info.damaged_files) for check in verdict.assessments)
         verdict.omissions.append("the run's own checks and its lagging nodes: --model or --initial was given")
     _refuse_uncheckable(path, claims, [one.workload for one in verdict.claimed])
     return verdict
@@ -92,7 +92,7 @@ def _judge_history(path: Path, found: Format, model: str | None, initial: str | 
         raise HistoryError(said if said.startswith(str(path)) else f"{path}: {said}") from error
     except (TypeError, ValueError, AttributeError, ArithmeticError, LookupError) as error:
         raise HistoryError(f"{path}: it is not a history of the model {about}: {error}") from error
-    verdict.checks = [weigh(check, lost_workers(lost)) for check in verdict.checks]
+    verdict.checks = as_checks(with_lost_workers(check, lost) for check in verdict.assessments)
     verdict.omissions += history.omissions
     verdict.taken_for = f"{found.name}, {about}"
     return verdict

@@ -4,19 +4,21 @@ A write that is in no history can explain a value that nobody seems to have writ
 can explain an outage. A violation that the missing records might explain is therefore only UNKNOWN.
 """
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
-from swarmproof.core.advice import Advised, joined, prefixed
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
+from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import INJECTED_STATUS, LOST_WORKER, SHARED_KEYS
-from swarmproof.judge.questions import MISSED
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
-from swarmproof.judge.weighing import A_VIOLATION, ANY_RESULT, Doubt, stating
+from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.judge.weighing import doubt_result, doubt_violation, with_reservation
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run.observations import DAMAGED_RECORDS
@@ -26,14 +28,14 @@ from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.workloads import KEYS
 
-#: Checks that take the history for all that was sent.
-_OF_HISTORY: Final = frozenset({"linearizability", "sequential", "values", "durability", "duplicates"})
+#: The checks that assume that the history has every operation that was sent.
+_HISTORY_CHECKS: Final = frozenset({"linearizability", "sequential", "values", "durability", "duplicates"})
 
 #: The files and folders that the checks of workloads depend on. run.json has the claim and the lagging nodes.
 _HISTORY: Final = ("operations", "events", "writers", CLOCKS_JSON, RUN_JSON)
-#: The same for the checks of what happened when; this is the default.
+#: The records that a check depends on by default: those of what happened when.
 _TIMELINE: Final = (*_HISTORY, "latency", FAULTS_JSONL, OBSERVATIONS_FORMAT.files)
-#: Other checks, by kind. No gap explains a wrong reply or a broken invariant that was recorded.
+#: The records of the other checks, by kind. No gap explains a wrong reply or a broken invariant that was recorded.
 _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     **dict.fromkeys(("records", "generator", "invariant", "protocol"), ()),
     "final state": _HISTORY,
@@ -43,119 +45,131 @@ _DEPENDS_ON: Final[dict[str, tuple[str, ...]]] = {
     "thresholds": ("latency", FAULTS_JSONL, RUN_JSON),
 }
 #: The checks of a run whose violations no failed or slow request explains.
-_BESIDE_RELAY: Final = ("services", "final state")
+_INDEPENDENT_OF_RELAY: Final = ("services", "final state")
 _REPLIES: Final = ("violations", "latency")
 
-_BUT: Final = "{reason} - but {doubt}"
-_PARTIAL: Final = "in the records that are left: {reason}"
-_DAMAGE: Final = Doubt(
-    DAMAGED_RECORDS, "the records that would show it are damaged", ANY_RESULT, _PARTIAL, {"incomplete_records": True}
+_OLDER_DATA: Final = Message(
+    "may have held data before this run, and cannot be checked", "begin the script's keys with self.keys.prefix"
 )
-
-#: A check whose reason and evidence mention the gaps, and the doubts about it: the arguments of `weigh`.
-Doubted = tuple[Check, list[Doubt]]
+_PARTIAL: Final = "in the records that are left: "
 
 
-def in_records(check: Check, case: Case) -> Doubted:
-    """Find the gaps that concern a check of keys or of the run."""
-    if check.name in _OF_HISTORY:
-        check, of_others = of_other_writers(check, case, KEYS, _without_keys)
-        check, of_damage = in_history(check, case.damage)
-        return check, [*of_others, *replaced_replies(case), *lost_workers(case.unsalvaged_workers), *of_damage]
+def with_record_gaps(check: Assessment, case: Case) -> Assessment:
+    """Apply the doubts that concern a check of keys or of the run."""
+    if check.name in _HISTORY_CHECKS:
+        check = with_other_writers(check, case, KEYS, _without_keys)
+        check = with_lost_workers(with_replaced_replies(check, case), case.unsalvaged_workers)
+        return with_history_damage(check, case.damage)
     if check.name == "protocol" and _affects(case.damage, _REPLIES):
-        if check.verdict == INVALID:
-            return replace(check, reason=_PARTIAL.format(reason=check.reason)), []
-        return check, [_DAMAGE]
+        return check.reworded(_PARTIAL + check.reason) if check.verdict == INVALID else _with_damage(check)
     if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)):
-        return check, [_DAMAGE]
-    return check, [] if check.kind in _BESIDE_RELAY else _failed_relays(case)
+        return _with_damage(check)
+    return check if check.kind in _INDEPENDENT_OF_RELAY else _with_failed_relay(check, case)
 
 
-def _failed_relays(case: Case) -> list[Doubt]:
+def _with_damage(check: Assessment) -> Assessment:
+    if check.verdict == NOT_APPLICABLE:
+        return check
+    sentence = "the records that would show it are damaged"
+    check = doubt_result(check, Finding.of(DAMAGED_RECORDS, UNKNOWN, sentence, details=_PARTIAL + check.reason))
+    return replace(check, evidence=check.evidence | {"incomplete_records": True})
+
+
+def _with_failed_relay(check: Assessment, case: Case) -> Assessment:
     """The clients cannot tell a relay's resets and delays from those of the application."""
-    failures = (observed for observed in case.observations if observed.kind == FAILED_RELAY)
-    return [Doubt(FAILED_RELAY, failure.text, (INVALID, MISSED), _BUT) for failure in failures]
+    failure = next((observed for observed in case.observations if observed.kind == FAILED_RELAY), None)
+    if failure is None or check.verdict not in (INVALID, MISSED):
+        return check
+    details = with_reservation(check.reason, failure.full_text)
+    return doubt_result(check, Finding.of(FAILED_RELAY, UNKNOWN, failure.full_text, details=details))
 
 
-def in_history(check: Check, damage: Collection[str]) -> Doubted:
-    """Find the gaps that concern the check of a workload. `damage` names the damaged files."""
+def with_history_damage(check: Assessment, damage: Collection[str]) -> Assessment:
+    """Apply the doubts that concern the check of a workload. `damage` names the damaged files."""
     if _affects(damage, _HISTORY):
-        return check, [_DAMAGE]
-    if RECORDS_JSON in damage and "lost_writes" in check.evidence:  # nothing shows that the history is complete
-        check = replace(check, evidence={**check.evidence, "lost_at_least": True})
-    return check, []
+        return _with_damage(check)
+    if RECORDS_JSON in damage and check.writes.lost is not None:  # nothing shows that the history is complete
+        return check.with_possible_further_losses()
+    return check
 
 
-def lost_workers(lost: Sequence[str]) -> Iterator[Doubt]:
+def with_lost_workers(check: Assessment, lost: Sequence[str]) -> Assessment:
     """The last operations of these workers, which the history lacks, may explain a violation."""
-    if lost:
-        workers = "a worker" if len(lost) == 1 else f"{len(lost)} workers"
-        text = f"{workers} on another machine died with unrecorded operations"
-        yield Doubt(LOST_WORKER, text, A_VIOLATION, _BUT, {"unsalvaged_workers": len(lost)}, keeps_proof=True)
+    if not lost or check.verdict != INVALID:
+        return check
+    workers = "a worker" if len(lost) == 1 else f"{len(lost)} workers"
+    doubt = Finding.of(LOST_WORKER, UNKNOWN, f"{workers} on another machine died with unrecorded operations")
+    check = replace(check, evidence=check.evidence | {"unsalvaged_workers": len(lost)})
+    return doubt_violation(check, doubt, keeps_proof=True)
 
 
-def of_other_writers(
-    check: Check, case: Case, workload: str, rest_of: Callable[[Check, Collection[str]], Check | None]
-) -> Doubted:
-    """A name proves no violation if an earlier run, another program or another workload wrote it too.
+def with_other_writers(
+    check: Assessment, case: Case, workload: str, without: Callable[[Assessment, Collection[str]], Assessment | None]
+) -> Assessment:
+    """A key or object proves no violation if an earlier run, another program or another workload wrote it too.
 
-    `rest_of` returns the violation that remains of a check without these names, or None.
+    `without` returns the violation that remains of a check without the given names, or None.
     """
     older, shared = case.older_data.get(workload, []), case.shared_keys.get(workload, SharedKeys([], [], False))
     is_violated, names = check.verdict == INVALID, {*older, *shared.names}
     if not names or not (is_violated or (shared.is_same_data and check.verdict in (VALID, UNKNOWN))):
-        return check, []
+        return check
     accused = _accused(check) if is_violated and workload == KEYS else names
-    why_old = Advised(
-        "may have held data before this run, and cannot be checked", "begin the script's keys with self.keys.prefix"
-    )
+    doubts, counts = [], {}
+    for entry, listed, why in (
+        ("keys_with_older_data", older, _OLDER_DATA),
+        ("keys_of_other_workloads", shared.names, _why_shared(workload, shared)),
+    ):
+        if excused := [name for name in listed if name in accused]:
+            doubts.append(Finding.from_message(SHARED_KEYS, UNKNOWN, why).with_prefix(f"{name_some(excused)} "))
+            counts[entry] = len(excused)
+    if not doubts:
+        return check
+    doubt = summarize(doubts)
+    if is_violated and (rest := without(check, names)):
+        # The remaining counts may include those names, so the headline must keep the reservation.
+        sentence, details = (with_reservation(rest.reason, text) for text in (doubt.sentence, doubt.full_text))
+        check = replace(rest.reworded(sentence, details=details), writes=replace(rest.writes, headline_total=None))
+    else:
+        check = doubt_result(check, doubt)
+    unknown_keys = sorted(accused & names) if is_violated and workload == KEYS else ()
+    return replace(check, evidence=check.evidence | counts, unknown_keys=(*check.unknown_keys, *unknown_keys))
+
+
+def _why_shared(workload: str, shared: SharedKeys) -> Message:
     remedy = "give each kind of operation its own keys"
     if workload in OF_TRANSACTIONS and not OF_TRANSACTIONS.isdisjoint(shared.writers):
         remedy += ", and pass lists=False to every transaction on registers"
     users = f"used by operations of the {workload} workload and written by those of {' and '.join(shared.writers)}"
-    why_shared = Advised(f"cannot be checked: {users}", remedy)
-    clauses, counts = [], {}
-    kinds = ("keys_with_older_data", older, why_old), ("keys_of_other_workloads", shared.names, why_shared)
-    for field, listed, why in kinds:
-        if excused := [name for name in listed if name in accused]:
-            clauses.append(prefixed(f"{name_some(excused)} ", why))
-            counts[field] = len(excused)
-    if not clauses:
-        return check, []
-    rest, reason = rest_of(check, names) if is_violated else None, joined(clauses)
-    if rest:  # its counts may include those names, so its finding must have the reservation too
-        check = replace(rest, reason=_BUT.format(reason=rest.reason, doubt=reason), findings=())
-        check = stating(check, sentence=_BUT.format(reason=rest.reason, doubt=reason.sentence))
-    unknown_keys = sorted(accused & names) if is_violated and workload == KEYS else ()
-    check = replace(check, evidence=check.evidence | counts, unknown_keys=(*check.unknown_keys, *unknown_keys))
-    return check, [] if rest else [Doubt(SHARED_KEYS, reason, ANY_RESULT)]
+    return Message(f"cannot be checked: {users}", remedy)
 
 
-def _accused(check: Check) -> set[str]:
+def _accused(check: Assessment) -> set[str]:
     return set(check.invalid_keys or filter(None, [(check.counterexample or {}).get("key")]))
 
 
-def _without_keys(check: Check, names: Collection[str]) -> Check | None:
+def _without_keys(check: Assessment, names: Collection[str]) -> Assessment | None:
     """The checks of single keys name those that they accuse, and need not be repeated."""
     example = None if (check.counterexample or {}).get("key") in names else check.counterexample
     proven = tuple(key for key in check.invalid_keys if key not in names)
     return replace(check, invalid_keys=proven, counterexample=example) if proven else None
 
 
-def replaced_replies(case: Case) -> Iterator[Doubt]:
+def with_replaced_replies(check: Assessment, case: Case) -> Assessment:
     """A store's client may take an injected status for a refusal, and fail or repeat a write that was applied.
 
     Its retries are not recorded, so only an unknown operation for each replaced reply shows that it did not.
     """
     if case.latency is None:
-        return
-    for one in InjectedStatus.all_of(case.faults):
-        end_s = None if one.to_ns is None else one.to_ns // NS_PER_S + 2
-        _, failed, unknown, _ = case.latency.outcomes(None, one.from_ns // NS_PER_S, end_s)
-        if one.replaced and (failed or unknown < one.replaced):
-            text = f"the store's client may have taken a reply of replace={one.status} for a refusal"
+        return check
+    for injected in InjectedStatus.all_of(case.faults):
+        end_s = None if injected.to_ns is None else injected.to_ns // NS_PER_S + 2
+        _, failed, unknown, _ = case.latency.outcomes(None, injected.from_ns // NS_PER_S, end_s)
+        if injected.replaced and (failed or unknown < injected.replaced):
+            text = f"the store's client may have taken a reply of replace={injected.status} for a refusal"
             remedy = "keep that status out of `refusals`, and select only writes, as with method=PUT"
-            yield Doubt(INJECTED_STATUS, Advised(text, remedy), A_VIOLATION, _BUT)
+            return doubt_violation(check, Finding.from_message(INJECTED_STATUS, UNKNOWN, Message(text, remedy)))
+    return check
 
 
 def _affects(damage: Collection[str], sources: Collection[str]) -> bool:

@@ -15,13 +15,18 @@ def holding_classes(latency: LatencyStore) -> dict[str, ClassAccount]:
     return {name: account for name, account in classes.items() if _is_holding(latency, account)}
 
 
+def succeeded_only_at_start(account: ClassAccount, name: str) -> bool:
+    """Whether `on_start` sends this request, and accounts for all its successes, as it does for a login."""
+    return name in account.start_requests and account.requests[name][OK] <= account.started
+
+
 def _is_holding(latency: LatencyStore, account: ClassAccount) -> bool:
     opened = account.connections.opened.total()
     if not opened or account.connections.expects_pushes or account.raised_calls:
         return False
     for name, counts in account.requests.items():
         role = latency.evidence.role_of(name)
-        is_login = name in account.start_requests and sum(counts) == counts[OK] <= account.started
+        is_login = sum(counts) == counts[OK] and succeeded_only_at_start(account, name)
         if (role is Role.REQUEST and not is_login) or (role is Role.PUSH and counts[OK] > opened):
             return False
     return True

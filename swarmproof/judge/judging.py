@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.judge import gaps
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
 from swarmproof.judge.checks.availability import election, faults, liveness, services, targets
@@ -28,17 +29,19 @@ from swarmproof.judge.claims import (
     AnyClaim,
     Claim,
     claim_for,
-    conclude,
     stated_in,
+    verdict_on_claims,
     why_uncheckable,
 )
 from swarmproof.judge.data.loss_times import with_loss_times
 from swarmproof.judge.history import read_history
+from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import LOST_WORKER
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.order.linearizability import Limits
+from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
-from swarmproof.judge.weighing import Doubt, weigh
+from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation
@@ -50,28 +53,28 @@ from swarmproof.records.storage.damage import open_salvaged
 logger = logging.getLogger(__name__)
 
 #: The checks of a history of keys, in the order of the report. None: it has nothing to say of this case.
-_OF_KEYS: Final[tuple[Callable[[Case], Check | None], ...]] = (
-    durability.check,
-    linearizability.check,
-    sequential.check,
-    values.check,
-    duplicates.check,
+_OF_KEYS: Final[tuple[Callable[[Case], Assessment | None], ...]] = (
+    durability.assess,
+    linearizability.assess,
+    sequential.assess,
+    values.assess,
+    duplicates.assess,
 )
 #: Those that need more of a run than its history.
-_OF_RUN: Final[tuple[Callable[[Case], Check | None], ...]] = (
-    records.check,
-    protocol.check,
-    final_state.check,
-    targets.check,
-    faults.check,
-    election.check,
-    liveness.check,
-    services.check,
-    user_code.check,
-    load.check,
-    observations.check,
-    generator.check,
-    thresholds.check,
+_OF_RUN: Final[tuple[Callable[[Case], Assessment | None], ...]] = (
+    records.assess,
+    protocol.assess,
+    final_state.assess,
+    targets.assess,
+    faults.assess,
+    election.assess,
+    liveness.assess,
+    services.assess,
+    user_code.assess,
+    load.assess,
+    observations.assess,
+    generator.assess,
+    thresholds.assess,
 )
 CHECKS: Final = (*_OF_KEYS, *_OF_RUN)
 
@@ -156,13 +159,13 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
     return verdict
 
 
-def checks_of_run(case: Case) -> list[Check]:
+def assess_run(case: Case) -> list[Assessment]:
     """The checks that cannot be repeated from a history."""
-    return [*(_weighed(case, check) for check in invariants.checks(case)), *_run_checks(_OF_RUN, case)]
+    return [*(_with_rulings(check, case) for check in invariants.assess(case)), *_run_checks(_OF_RUN, case)]
 
 
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:
-    """Run every check. `of_run`: the results of `checks_of_run`, when the records behind them are not at hand."""
+    """Run every check. `of_run`: the results of `assess_run`, when the records behind them are not at hand."""
     of_keys = _run_checks(_OF_KEYS, case)
     if not needs_final_reads and not case.history.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
@@ -170,21 +173,24 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     for name in case.workloads:
         found = of_keys
         if name != KEYS:
-            found = [_weighed(case, *gaps.in_history(check, case.damage)) for check in beside_keys.checks(case, name)]
-        by_workload[name] = [with_loss_times(weigh(*case.read_back.gaps_in(check, name)), case) for check in found]
-    verdict = conclude(by_workload, case.stated)
+            found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
+            found = [gaps.with_history_damage(check, case.damage) for check in found]
+        by_workload[name] = [with_loss_times(case.read_back.apply_to(check, name), case) for check in found]
+    verdict = verdict_on_claims(by_workload, case.stated)
     answered = {check.name for check in verdict.checks}
     if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
         answered |= {durability.NAME, duplicates.NAME}
-    checks = [*verdict.checks, *(check for check in of_keys if check.name not in answered)]
+    checks = [*verdict.assessments, *(check for check in of_keys if check.name not in answered)]
     if of_run is None:
-        of_run = checks_of_run(case)
-    elif all(check.name != records.NAME for check in of_run):  # an export's header can be damaged by itself
-        of_run = [*of_run, *_run_checks([records.check], case)]
-    checks += of_run
+        checks += assess_run(case)
+    else:
+        checks += map(assessment_of, of_run)
+        if all(check.name != records.NAME for check in of_run):  # an export's header can be damaged by itself
+            checks += _run_checks([records.assess], case)
     if case.protocol is None:  # a history: most questions are not asked at all
-        checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.check(case)]
-    verdict.checks = sorted(checks, key=lambda check: (check.name != records.NAME, check.name != protocol.NAME))
+        checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.assess(case)]
+    checks.sort(key=lambda check: (check.name != records.NAME, check.name != protocol.NAME))
+    verdict.checks = as_checks(checks)
     verdict.invalid_keys = sorted({key for check in checks for key in check.invalid_keys})
     verdict.unknown_keys = sorted({key for check in checks for key in check.unknown_keys})
     verdict.operations = case.operations
@@ -201,10 +207,10 @@ def _harness_kinds(case: Case, problems: Sequence[str]) -> dict[str, str]:
     return deaths or dict.fromkeys(problems[:1] if case.info.load.lost_workers else (), LOST_WORKER)
 
 
-def _run_checks(checks: Iterable[Callable[[Case], Check | None]], case: Case) -> list[Check]:
+def _run_checks(checks: Iterable[Callable[[Case], Assessment | None]], case: Case) -> list[Assessment]:
     answers = [answer for check in checks if (answer := check(case)) is not None]
-    return [_weighed(case, *gaps.in_records(answer, case)) for answer in answers]
+    return [gaps.with_record_gaps(_with_rulings(answer, case), case) for answer in answers]
 
 
-def _weighed(case: Case, check: Check, doubts: Iterable[Doubt] = ()) -> Check:
-    return weigh(check, doubts, rulings=Accounting(case).rule_on(check.observations))
+def _with_rulings(check: Assessment, case: Case) -> Assessment:
+    return apply_rulings(check, Accounting(case).rule_on(check.observations))

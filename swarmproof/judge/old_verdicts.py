@@ -5,10 +5,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import INVARIANT, RACE
-from swarmproof.judge.questions import INVALID, MISSED, REPLIES, TEST, UNKNOWN, VALID, Finding
-from swarmproof.judge.verdict import Check, Examined, Ruling
-from swarmproof.judge.weighing import ANY_RESULT, Doubt, findings_of, weigh
+from swarmproof.judge.observations.rulings import Ruling
+from swarmproof.judge.questions import INVALID, MISSED, REPLIES, TEST, UNKNOWN, VALID
+from swarmproof.judge.verdict import Check, Examined
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 
@@ -20,14 +23,14 @@ _RULED_OUT: Final = {VALID: (INVALID, UNKNOWN), UNKNOWN: (INVALID,), INVALID: ()
 def findings_in(verdict: Mapping[str, Any]) -> list[Finding]:
     """Return findings that lead to the stored verdict, which is valid, invalid or unknown. The rest may be damaged."""
     word, observations = verdict["verdict"], _objects(verdict.get("observations"))
-    checks = [_check(stored, observations) for stored in _objects(verdict.get("checks"))]
-    found = [finding for check in checks for finding in findings_of(check) if finding.effect not in _RULED_OUT[word]]
+    checks = [_assessment(stored, observations) for stored in _objects(verdict.get("checks"))]
+    found = [finding for check in checks for finding in check.all_findings() if finding.effect not in _RULED_OUT[word]]
     if all(finding.effect != word for finding in found):
         found.append(Finding(TEST if word == UNKNOWN else REPLIES, "", "", word, str(verdict.get("summary") or "")))
     return found
 
 
-def _check(stored: Mapping[str, Any], observations: list[dict[str, Any]]) -> Check:
+def _assessment(stored: Mapping[str, Any], observations: list[dict[str, Any]]) -> Assessment:
     name, word, reason = (str(stored.get(key, "")) for key in ("name", "verdict", "reason"))
     if word == VALID:  # in a failure, what follows a semicolon may be the advice
         reason = reason.partition("; ")[0]
@@ -46,9 +49,10 @@ def _check(stored: Mapping[str, Any], observations: list[dict[str, Any]]) -> Che
     is_intact = evidence.get("lost_writes") == evidence.get("duplicated_writes") == 0
     if word == INVALID and is_intact and not check.family:  # such as a stale read of a counter
         check.question = REPLIES
+    assessment = assessment_of(check)
     if word == UNKNOWN and evidence.get("incomplete_records"):
-        return weigh(check, [Doubt(DAMAGED_RECORDS, reason, ANY_RESULT, keeps_proof=True)])
-    return check
+        assessment.findings = [Finding(assessment.question, DAMAGED_RECORDS, "", UNKNOWN, reason)]
+    return assessment
 
 
 def _objects(value: object) -> list[dict[str, Any]]:

@@ -4,10 +4,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import SHARED_KEYS, UNREAD_DATA
-from swarmproof.judge.verdict import VALID, Check, plural
-from swarmproof.judge.weighing import ANY_RESULT, Doubt
+from swarmproof.judge.verdict import UNKNOWN, VALID, plural
+from swarmproof.judge.weighing import doubt_pass, doubt_result
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import is_declared
 
@@ -76,20 +78,22 @@ class ReadBack:
             *(f"final reads: {problem}" for problem in self.problems),
         ]
 
-    def gaps_in(self, check: Check, workload: str) -> tuple[Check, list[Doubt]]:
+    def apply_to(self, check: Assessment, workload: str) -> Assessment:
         """Return the check with the plan's names for nodes, and the doubts about what was not read."""
         if is_declared(workload):
-            return check, []
+            return check
         if workload in self.shared:
-            text = Advised("different clusters were given the same keys", "use separate keys for each")
-            return Check(check.name, check.verdict, check.reason), [Doubt(SHARED_KEYS, text, ANY_RESULT)]
+            text = Message("different clusters were given the same keys", "use separate keys for each")
+            return doubt_result(
+                Assessment(check.name, check.findings), Finding.from_message(SHARED_KEYS, UNKNOWN, text)
+            )
         if check.examined is not None and self.stores == 1:
             nodes = tuple(self.names.get(node, node) for node in check.examined.nodes)
             check = replace(check, examined=replace(check.examined, nodes=nodes))
-        if "lost_writes" not in check.evidence:
-            return check, []
+        if check.writes.lost is None:
+            return check
         if why := self.why_incomplete:
-            return replace(check, evidence={**check.evidence, "lost_at_least": True}), [Doubt(UNREAD_DATA, why)]
+            return doubt_pass(check.with_possible_further_losses(), Finding.of(UNREAD_DATA, UNKNOWN, why))
         if self.unread and check.verdict == VALID:
-            check = replace(check, reason=f"{check.reason} (not read: {', '.join(self.unread)})")
-        return check, []
+            check = check.reworded(f"{check.reason} (not read: {', '.join(self.unread)})")
+        return check

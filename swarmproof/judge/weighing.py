@@ -1,40 +1,20 @@
-"""Weighs what a check found against its observations and the doubts about it, and returns its findings.
+"""Weighs the findings of a check against its observations, the doubts about it, and the claim.
 
-No other module changes the verdict of a check. They contribute a `Finding` or a `Ruling`, which can only make it
-worse, or a `Doubt`, which can only make it UNKNOWN.
+An observation can only make a check worse. A doubt is an UNKNOWN finding that takes the place of the check's findings.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
 
-from swarmproof.core.advice import Advised
-from swarmproof.core.listing import and_more, name_some, some_clauses
-from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES, TOLERATED, UNREAD_DATA
-from swarmproof.judge.kinds.table import kind_of_check, kind_of_observation
-from swarmproof.judge.questions import (
-    DATA,
-    EFFECTS,
-    EXPLAINED,
-    FAILING,
-    INVALID,
-    MISSED,
-    NOT_CLAIMED,
-    NOTED,
-    UNKNOWN,
-    VALID,
-    Finding,
-    Question,
-)
+from swarmproof.core.listing import some_clauses
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.kinds import THRESHOLDS, TOLERATED
+from swarmproof.judge.kinds.table import kind_of_observation
+from swarmproof.judge.observations.rulings import Ruling, attributed, unexplained
+from swarmproof.judge.questions import EXPLAINED, FAILING, INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID
 from swarmproof.records.histories.ledgers import LEDGER
-
-if TYPE_CHECKING:
-    from swarmproof.judge.verdict import Check, Ruling
-
-#: What a doubt can be about.
-A_PASS: Final = (VALID,)
-A_VIOLATION: Final = (INVALID,)
-ANY_RESULT: Final = (VALID, INVALID, UNKNOWN, MISSED, NOT_CLAIMED)
 
 #: A reason names so many observations; verdict.json has so many of each check.
 _NAMED: Final = 3
@@ -46,57 +26,63 @@ _LEDGER_COUNTS: Final = frozenset({"lost", "duplicated", "refused_present"})
 _EDIT_COUNTS: Final = frozenset({"lost_edits", "came_back", "wrong_contents", "refused_edits", "stale_reads"})
 
 
-@dataclass(frozen=True, slots=True)
-class Doubt:
-    """Why a result of a check proves nothing."""
-
-    #: The kind and the sentence of the finding that replaces the result. The text may be `Advised`.
-    kind: str
-    text: str
-    about: tuple[str, ...] = A_PASS
-    #: The check's new reason, and additions to its evidence.
-    wording: str = "{doubt}"
-    evidence: Mapping[str, Any] = field(default_factory=dict)
-    #: Whether the counts and the counterexample of a violation are still shown.
-    keeps_proof: bool = False
-
-
-def weigh(
-    check: "Check", doubts: Iterable[Doubt] = (), *, rulings: Sequence["Ruling"] = (), is_claimed: bool = True
-) -> "Check":
-    """Return the check as it counts. `rulings` are those on its observations, the worst first."""
-    for finding in check.findings:
-        if _worsens(finding.effect, check):
-            check = replace(check, verdict=finding.effect, reason=finding.sentence)
-    if rulings:
-        check = _with_rulings(check, rulings)
-    for doubt in doubts:
-        if check.verdict in doubt.about:
-            check = _with_doubt(check, doubt)
-    return _unclaimed(check) if not is_claimed and check.verdict in (INVALID, UNKNOWN) else check
+def apply_rulings(check: Assessment, rulings: Sequence[Ruling]) -> Assessment:
+    """Replace the check's observations with the rulings on them, which come worst first."""
+    if not rulings:
+        return check
+    check, worst = attach_rulings(replace(check, observations=()), rulings[:_KEPT]), rulings[0].effect
+    if worst not in (INVALID, UNKNOWN) or check.verdict in (INVALID, worst):
+        return check
+    deciding = [ruling for ruling in rulings if ruling.effect == worst]
+    first, *others = unexplained(deciding)
+    headline = replace(first, details=some_clauses([ruling.sentence for ruling in deciding], _NAMED))
+    earlier = [finding for finding in check.findings if finding.effect in FAILING]
+    return replace(check, findings=[headline, *others, *earlier], sums_up_observations=False)
 
 
-def findings_of(check: "Check") -> list[Finding]:
-    """Return the findings of a weighed check. The worst has its verdict as its effect."""
-    observed = _of_rulings(check, check.rulings)
-    if check.verdict not in EFFECTS:
-        return [finding for finding in observed if finding.effect == NOTED]
-    stated = list(check.findings)
-    if all(finding.effect != check.verdict for finding in stated):
-        stated.insert(0, _main_finding(check))
-    covered = {(finding.question, finding.effect) for finding in stated}
-    found = [_completed(finding, check) for finding in stated]
-    found += [finding for finding in observed if (finding.question, finding.effect) not in covered]
-    answered = {finding.question for finding in found if finding.effect != NOTED}
-    if "acknowledged_writes" in check.evidence and DATA not in answered:
-        found.append(_of_kept_writes(check))
-    return [finding for finding in found if finding.effect == NOTED or finding.rank >= EFFECTS.index(check.verdict)]
+def attach_rulings(check: Assessment, rulings: Sequence[Ruling]) -> Assessment:
+    """Add rulings without changing the verdict. They can make the kind of the headline more specific."""
+    check = replace(check, rulings=(*check.rulings, *rulings))
+    explained = (kind_of_observation(ruling.kind) for ruling in rulings if ruling.effect == EXPLAINED)
+    if check.verdict == VALID and any(kind.is_always_listed and not kind.by_fault for kind in explained):
+        return check.with_headline(replace(check.headline, kind=TOLERATED))
+    return check.with_headline(attributed(check.headline, rulings)) if check.sums_up_observations else check
 
 
-def stating(check: "Check", **fields: Any) -> "Check":
-    """Return the check with other fields in its finding, such as a `sentence` that is shorter than its reason."""
-    main = _main_finding(check)
-    return replace(check, findings=(replace(main, **fields), *(other for other in check.findings if other != main)))
+def doubt_pass(check: Assessment, doubt: Finding) -> Assessment:
+    """Make the check UNKNOWN if it passed."""
+    return _undecided(check, doubt) if check.verdict == VALID else check
+
+
+def doubt_violation(check: Assessment, doubt: Finding, *, keeps_proof: bool = False) -> Assessment:
+    """Make the check UNKNOWN if it is INVALID. With `keeps_proof`, its counts and counterexample are still shown."""
+    if check.verdict != INVALID:
+        return check
+    sentence = f"a violation is not proven: {doubt.sentence}"
+    doubt = replace(doubt, sentence=sentence, details=with_reservation(check.reason, doubt.full_text))
+    return _undecided(check if keeps_proof else _unproven(check), doubt)
+
+
+def doubt_result(check: Assessment, doubt: Finding) -> Assessment:
+    """Make the check UNKNOWN whatever it found, and withdraw its proof."""
+    return check if check.verdict == NOT_APPLICABLE else _undecided(_unproven(check), doubt)
+
+
+def beyond_claim(check: Assessment) -> Assessment:
+    """Keep a check from failing the run, because it asks for more than was claimed."""
+    if check.verdict not in (INVALID, UNKNOWN):
+        return check
+    evidence = {**check.evidence, "undecided": check.verdict == UNKNOWN}
+    if check.counterexample is not None:
+        evidence["example"] = check.counterexample["sentence"]
+    findings = [replace(check.headline, effect=NOT_CLAIMED, next_step="")]
+    return replace(
+        _without_example(check), findings=findings, evidence=evidence, unknown_keys=(), verdict_if_claimed=check.verdict
+    )
+
+
+def with_reservation(reason: str, doubt: str) -> str:
+    return f"{reason} - but {doubt}"
 
 
 def without_accusations(evidence: Mapping[str, Any]) -> dict[str, Any]:
@@ -105,104 +91,19 @@ def without_accusations(evidence: Mapping[str, Any]) -> dict[str, Any]:
     return kept | dict.fromkeys(_LEDGER_COUNTS | (_EDIT_COUNTS & kept.keys())) if LEDGER in kept else kept
 
 
-def _worsens(effect: str, check: "Check") -> bool:
-    return effect in (INVALID, UNKNOWN) and check.verdict not in (INVALID, effect)
+def _undecided(check: Assessment, doubt: Finding) -> Assessment:
+    finding = replace(doubt, question=check.question, effect=UNKNOWN)
+    return replace(check, findings=[finding], sums_up_observations=False)
 
 
-def _with_rulings(check: "Check", rulings: Sequence["Ruling"]) -> "Check":
-    ruled, worst = replace(check, observations=(), rulings=(*check.rulings, *rulings[:_KEPT])), rulings[0].effect
-    if not _worsens(worst, check):
-        return ruled
-    deciding = [ruling for ruling in rulings if ruling.effect == worst]
-    earlier = [finding for finding in findings_of(ruled) if finding.effect in FAILING]
-    reason = some_clauses([ruling.sentence for ruling in deciding], _NAMED)
-    return replace(ruled, verdict=worst, reason=reason, findings=(*_of_rulings(check, deciding), *earlier))
+def _unproven(check: Assessment) -> Assessment:
+    evidence = without_accusations(check.evidence)
+    if check.kind == THRESHOLDS:
+        evidence["results"] = [{**result, "holds": None} for result in evidence.get("results", ())]
+    rulings = (replace(ruling, effect=UNKNOWN) if ruling.effect == INVALID else ruling for ruling in check.rulings)
+    writes = replace(check.writes, lost=None, duplicated=0, marks=(), lacks_stored_entries=False)
+    return replace(_without_example(check), evidence=evidence, writes=writes, brief="", rulings=tuple(rulings))
 
 
-def _with_doubt(check: "Check", doubt: Doubt) -> "Check":
-    text = Advised.of(doubt.text)
-    sentence = f"a violation is not proven: {text.sentence}" if doubt.about == A_VIOLATION else text.sentence
-    finding = Finding(_question_of(check), doubt.kind, "", UNKNOWN, sentence, text.next_step)
-    if doubt.about != A_PASS and not doubt.keeps_proof:
-        evidence = without_accusations(check.evidence)
-        if check.name == "thresholds":
-            evidence["results"] = [{**result, "holds": None} for result in evidence.get("results", ())]
-        rulings = (replace(ruling, effect=UNKNOWN) if ruling.effect == INVALID else ruling for ruling in check.rulings)
-        check = replace(_without_proof(check), evidence=evidence, brief="", rulings=tuple(rulings))
-    reason, evidence = doubt.wording.format(reason=check.reason, doubt=text), {**check.evidence, **doubt.evidence}
-    return replace(check, verdict=UNKNOWN, reason=reason, evidence=evidence, findings=(finding,))
-
-
-def _unclaimed(check: "Check") -> "Check":
-    evidence = {**check.evidence, "undecided": check.verdict == UNKNOWN}
-    if check.counterexample is not None:
-        evidence["example"] = check.counterexample["sentence"]
-    return replace(_without_proof(check), verdict=NOT_CLAIMED, evidence=evidence, unknown_keys=(), findings=())
-
-
-def _without_proof(check: "Check") -> "Check":
+def _without_example(check: Assessment) -> Assessment:
     return replace(check, counterexample=None, explanation=None, invalid_keys=())
-
-
-def _question_of(check: "Check") -> Question:
-    if check.question is not None:
-        return Question(check.question)
-    return DATA if "acknowledged_writes" in check.evidence else kind_of_check(check.kind).question
-
-
-def _main_finding(check: "Check") -> Finding:
-    """The finding that a check has stated for its verdict, or else the one that its reason amounts to."""
-    if stated := next((finding for finding in check.findings if finding.effect == check.verdict), None):
-        return stated
-    text = Advised.of(check.reason, check.next_step)
-    subject = check.name.removeprefix(check.family).strip() if check.family else ""
-    finding = Finding(_question_of(check), check.kind, subject, check.verdict, text.sentence, check=check.name)
-    if check.verdict == VALID:
-        return finding
-    if check.verdict == INVALID and check.evidence.get("lost_writes"):
-        finding = replace(finding, kind=LOST_WRITES)
-    elif check.verdict == INVALID and check.evidence.get("duplicated_writes"):
-        finding = replace(finding, kind=DUPLICATES)
-    elif observed := _of_rulings(check, [ruling for ruling in check.rulings if ruling.effect == check.verdict]):
-        finding = replace(observed[0], sentence=text.sentence)  # the reason sums them up
-    return replace(finding, next_step=check.next_step or text.next_step or finding.next_step)
-
-
-def _completed(finding: Finding, check: "Check") -> Finding:
-    """Add what may become known only after a check has stated its finding."""
-    finding = replace(finding, check=check.name)
-    if finding.effect != check.verdict:
-        return finding
-    if finding.effect != VALID:
-        of_store = (check.explanation or {}).get("next_step", "") if finding.effect == INVALID else ""
-        return replace(finding, next_step=of_store or finding.next_step)
-    rules = (kind_of_observation(ruling.kind) for ruling in check.rulings if ruling.effect == EXPLAINED)
-    if any(rule.is_always_listed and not rule.by_fault for rule in rules):
-        return replace(finding, kind=TOLERATED)
-    return replace(finding, examined=int(check.examined.operations)) if check.examined else finding
-
-
-def _of_kept_writes(check: "Check") -> Finding:
-    """A check that failed for a wrong read has still looked for lost writes."""
-    facts = check.evidence
-    if check.verdict != INVALID or facts.get("lost_writes") != 0 or facts.get("lost_at_least"):
-        return Finding(DATA, UNREAD_DATA, "", UNKNOWN, "lost writes could not be ruled out", check=check.name)
-    examined = check.examined.operations if check.examined else 0
-    return Finding(DATA, check.kind, "", VALID, "no acknowledged write was lost", "", check.name, examined)
-
-
-def _of_rulings(check: "Check", rulings: Iterable["Ruling"]) -> list[Finding]:
-    """Return one finding for each kind of observation that nothing explains."""
-    groups: dict[tuple[str, str], list[Ruling]] = {}
-    for ruling in rulings:
-        if ruling.effect in (INVALID, UNKNOWN, NOTED):
-            groups.setdefault((ruling.kind, ruling.effect), []).append(ruling)
-    found = []
-    for (kind, effect), (first, *others) in groups.items():
-        sentence = replace(first, text=Advised.of(first.text, first.next_step).sentence).sentence
-        sentence += and_more(len(others), before=", ", after=" of this kind")
-        rule = kind_of_observation(kind)
-        if others and rule.names_subjects:
-            sentence += f" ({name_some([ruling.subject for ruling in others])})"
-        found.append(Finding(rule.question, kind, first.subject, effect, sentence, first.next_step, check.name))
-    return found

@@ -5,7 +5,8 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
-from swarmproof.judge.questions import FAILING, Finding
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.questions import FAILING
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.stored_verdict import StoredCheck, by_name

@@ -56,7 +56,7 @@ def verdict(limits, **run):
 
 
 def has_noted_failures(case):
-    check = observations.check(case)
+    check = observations.assess(case)
     return check is not None and any(one.kind == FAILED_REQUESTS for one in check.observations)
 
 

@@ -1,6 +1,5 @@
 """One function gives the five answers and the exit code, and every failure says what to do next."""
 
-import ast
 import json
 import re
 import time
@@ -11,19 +10,24 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import swarmproof
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.judge import judge
 from swarmproof.judge.answers import decide
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.judging import CHECKS, verdict_of
 from swarmproof.judge.kinds import LASTING_OUTAGE, LOST_WRITES
 from swarmproof.judge.kinds.table import KINDS
-from swarmproof.judge.questions import DATA, EFFECTS, FAILING, RECOVERY, REPLIES, TEST, Finding, Question
+from swarmproof.judge.observations.rulings import Ruling
+from swarmproof.judge.public_check import as_check
+from swarmproof.judge.questions import DATA, EFFECTS, FAILING, RECOVERY, REPLIES, TEST, Question
 from swarmproof.judge.stored_decision import decision_of
-from swarmproof.judge.verdict import Check, Examined, Ruling, Verdict
-from swarmproof.judge.weighing import A_PASS, A_VIOLATION, ANY_RESULT, Doubt, weigh
+from swarmproof.judge.verdict import Check, Examined, Verdict
+from swarmproof.judge.weighing import apply_rulings, doubt_pass, doubt_result, doubt_violation
 from swarmproof.records.histories import events
-from swarmproof.records.histories.ledgers import STALE_ENTRY_READS
+from swarmproof.records.histories.ledgers import STALE_ENTRY_READS, Reading
 from swarmproof.records.run.deploys import Deploy
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader
@@ -79,24 +83,23 @@ def test_the_answers_never_contradict_the_exit_code(findings):
 def test_a_ruling_only_worsens_a_check_and_a_doubt_only_makes_it_unknown(own):
     order = ["explained", "noted", "valid", "missed", "unknown", "invalid"]
     for effect in ("explained", "noted", "unknown", "invalid"):
-        for about in ((), A_PASS, A_VIOLATION, ANY_RESULT):
-            check = weigh(Check("mine", own, ""), [Doubt("gap", "", about)], rulings=[Ruling(EXIT, "", "", effect)])
+        for doubt, about in ((doubt_pass, ["valid"]), (doubt_violation, ["invalid"]), (doubt_result, order)):
+            ruled = apply_rulings(Assessment("mine", [Finding.of("mine", own, "")]), [Ruling(EXIT, "", "", effect)])
+            check = as_check(doubt(ruled, Finding.of("gap", "unknown", "")))
             worst = max(own, effect, key=order.index)
             assert check.verdict == ("unknown" if worst in about else worst)
             code = {"valid": 0, "invalid": 1, "unknown": 2, "missed": 4}[check.verdict]
             assert Verdict([check, Check("other", "valid", "")]).exit_code == code
 
 
-def test_only_one_module_changes_a_verdict_and_only_one_chooses_the_exit_code():
+def test_only_one_module_changes_an_effect_and_only_one_chooses_the_exit_code():
     rewriting, choosing = set(), set()
     for path in (*SOURCE.glob("judge/**/*.py"), *SOURCE.glob("workloads/**/*.py")):
         text = path.read_text()
         if re.search(r"\bEXIT_(INVALID|UNKNOWN|THRESHOLD)\b", text) and path.name != "__init__.py":
             choosing.add(path.name)
-        for node in ast.walk(ast.parse(text)) if re.search(r"verdict=|\.verdict\b.* = ", text) else ():
-            is_assigned = isinstance(node, ast.Attribute) and node.attr == "verdict" and type(node.ctx) is ast.Store
-            if is_assigned or (isinstance(node, ast.keyword) and node.arg == "verdict"):
-                rewriting.add(path.name)
+        if re.search(r"\b(effect|verdict)=", text) and path.name != "table.py":
+            rewriting.add(path.name)
     assert (rewriting, choosing) == ({"weighing.py"}, {"answers.py"})
 
 
@@ -121,7 +124,9 @@ def test_a_plugins_check_needs_only_three_arguments():
 
 def test_a_tolerated_outage_is_no_recovery():
     check = Check("liveness", "valid", "tolerated", examined=Examined(9))
-    tolerated = weigh(check, rulings=[Ruling(LASTING_OUTAGE, "GET /", "it fails", "explained")])
+    tolerated = as_check(
+        apply_rulings(assessment_of(check), [Ruling(LASTING_OUTAGE, "GET /", "it fails", "explained")])
+    )
     assert [values(Verdict([result]).decision)[RECOVERY] for result in (check, tolerated)] == ["yes", "not asked"]
 
 
@@ -129,7 +134,11 @@ def test_a_tolerated_outage_is_no_recovery():
 def test_a_stale_read_is_a_wrong_reply_and_no_loss(is_partial, kept):
     evidence = {"acknowledged_writes": 9, "lost_writes": 0, "lost_at_least": is_partial}
     check = Check("ledger orders", "valid", "", evidence, examined=Examined(9))
-    answers = values(Verdict([weigh(check, rulings=[Ruling(STALE_ENTRY_READS, "orders", "", "invalid")])]).decision)
+    answers = values(
+        Verdict(
+            [as_check(apply_rulings(assessment_of(check), [Ruling(STALE_ENTRY_READS, "orders", "", "invalid")]))]
+        ).decision
+    )
     assert (answers[REPLIES], answers[DATA]) == ("no", kept)
 
 
@@ -192,10 +201,11 @@ def test_a_loss_without_a_fault_is_not_blamed_on_syncing(tmp_path):
 
 
 def test_advice_stays_apart_from_its_sentence_through_the_records(tmp_path):
-    text, shop, run = Advised("a; b", "c; d"), Shop(tmp_path / "shop"), a_run(tmp_path, answered())
+    text, shop, run = Message("a; b", "c; d"), Shop(tmp_path / "shop"), a_run(tmp_path, answered())
     shop.write("a")
-    shop.read("", doubt=text)
-    append_observation(run, Observation("smoke", "", text))
+    shop.orders.proof("a")
+    shop.orders.end_read(shop.orders.begin_read(), [], Reading(doubt=text.sentence), next_step=text.next_step)
+    append_observation(run, Observation.from_message("smoke", "", text))
     for verdict, sentence in ((shop.judge(), "orders: a; b"), (judge(run), "a; b")):
         decision = decision_of(json.loads(json.dumps(verdict.to_json())))
         assert (decision.reason, decision.next_steps) == (sentence, ["c; d"])

@@ -7,8 +7,10 @@ import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.judge.answers import Value
-from swarmproof.judge.verdict import Check, Verdict
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.public_check import as_check
+from swarmproof.judge.verdict import Verdict
 from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
 from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer
@@ -111,7 +113,7 @@ def test_a_crash_of_a_service_is_not_blamed_on_the_harness(tmp_path, kind, start
     for name in ("db", "web"):
         (tmp_path / "nodes" / name).mkdir(parents=True)
         (tmp_path / "nodes" / name / "log").touch()
-    exited = stating(Check("services", "unknown", "gone"), kind=kind, subject="db")
+    exited = as_check(Assessment("services", [Finding.of(kind, "unknown", "gone", subject="db")]))
     contents.use_verdict(Verdict([exited], harness_problems=["gone"], harness_kinds={"gone": kind}))
     answers = answers_in(printed(contents))
     assert answers["verdict"].startswith(start)

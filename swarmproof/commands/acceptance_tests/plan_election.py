@@ -79,7 +79,7 @@ def conclusion(
     """The exit code and its reason. A VALID run is not enough: its workload may not count lost writes."""
     if code not in (EXIT_VALID, EXIT_UNKNOWN):
         return code, "see the verdict above"
-    found, reason = election.outcome(faults, within_s, has_writes=bool(verdict.get("losses", {}).get("acknowledged")))
-    if found != VALID:
-        return EXIT_INVALID if found == INVALID else EXIT_UNKNOWN, reason
+    finding = election.outcome(faults, within_s, has_writes=bool(verdict.get("losses", {}).get("acknowledged")))
+    if finding.effect != VALID:
+        return EXIT_INVALID if finding.effect == INVALID else EXIT_UNKNOWN, finding.sentence
     return code, "all checks passed" if code == EXIT_VALID else "see the verdict above"

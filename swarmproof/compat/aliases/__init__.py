@@ -21,13 +21,14 @@ from swarmproof.compat.aliases.table import (
     NAMES,
     OVERRIDABLE,
     RECORD_ARGUMENTS,
+    RETYPED,
 )
 
 
 def has_aliases(name: str) -> bool:
     key = name.removeprefix("swarmproof.")
     tables = (NAMES, ATTRIBUTES, METHODS, ADAPTED, OVERRIDABLE, ARGUMENTS, INSERTED_FIELDS, FORMER_MODULES)
-    return any(key in table for table in (*tables, RECORD_ARGUMENTS))
+    return any(key in table for table in (*tables, RECORD_ARGUMENTS, RETYPED))
 
 
 def keep_released_names(name: str) -> None:
@@ -35,7 +36,7 @@ def keep_released_names(name: str) -> None:
     module, key = sys.modules[name], name.removeprefix("swarmproof.")
     if key in FORMER_MODULES:
         vars(module)["__getattr__"] = functools.partial(_from_former_module, key)
-    if key in NAMES:
+    if key in NAMES or key in RETYPED:
         vars(module)["__getattr__"] = functools.partial(_moved, key, vars(module).get("__getattr__"))
     for owner, renamed in ATTRIBUTES.get(key, {}).items():
         for old, new in renamed.items():
@@ -66,7 +67,10 @@ def _from_former_module(key: str, name: str) -> Any:
 
 
 def _moved(key: str, otherwise: Callable[[str], Any] | None, name: str) -> Any:
-    if name in NAMES[key]:
+    if name in RETYPED.get(key, ()):
+        successor = getattr(sys.modules[f"swarmproof.{key}"], RETYPED[key][name])
+        return import_module("swarmproof.compat.aliases.judge").with_released_types(successor)
+    if name in NAMES.get(key, ()):
         home, _, new = NAMES[key][name].partition(":")
         return getattr(import_module(f"swarmproof.{home or key}"), new or name)
     if otherwise is not None:

@@ -108,9 +108,11 @@ def check_lost_appends(history: Any) -> Any:
 
 
 def qualify(self: Any, check: Any, workload: str = "") -> Any:
-    from swarmproof.judge.weighing import weigh
 
-    return weigh(*self.gaps_in(check, workload))
+    from swarmproof.judge.imported_checks import assessment_of
+    from swarmproof.judge.public_check import as_check
+
+    return as_check(self.apply_to(assessment_of(check), workload))
 
 
 def _ends_by_restart(candidate: Any) -> bool:

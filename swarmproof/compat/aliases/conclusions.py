@@ -9,6 +9,7 @@ from typing import Any, Final
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
+from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import Check
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import read_faults
@@ -56,7 +57,7 @@ def conclude(
     if not limits:
         return None
     facts = (read_run_info(run) | RunInfo(thresholds=limits)).to_json()
-    return thresholds.check(Case(read_history(()), faults=read_faults(run), latency=recorded(), facts=facts))
+    return as_check(thresholds.assess(Case(read_history(()), faults=read_faults(run), latency=recorded(), facts=facts)))
 
 
 def lines(check: Check) -> list[str]:

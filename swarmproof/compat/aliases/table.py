@@ -138,7 +138,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "find_operation": "judge.checks.performance.limit_names",
         "measure": "judge.checks.performance.measuring",
     },
-    "judge.gaps": _in("compat.aliases.judge", "softened unproven with_damaged_history"),
+    "judge.models.answers": {"Answers": "compat.aliases.judge"},
     "judge.read_back": {"field_of": _ADAPTERS},
     "judge.claims": _in("compat.aliases.claims", "ANY_CLAIMS ESTABLISHED_BY"),
     "judge.case": {"unsalvaged_workers": "compat.aliases.judge"},
@@ -385,4 +385,49 @@ INSERTED_FIELDS: Final[dict[str, dict[str, tuple[str, ...]]]] = {
 FORMER_MODULES: Final[Renamed] = {
     "judge.outages": "judge.outages.costs",
     "running.plan": "running.plan.schema",
+}
+
+
+_CHECK: Final = {"check": "assess"}
+#: Functions that took or returned a `Check` or a text, and their successors, which use an `Assessment` or a `Message`.
+RETYPED: Final[dict[str, Renamed]] = {
+    "judge.checks.availability.faults": _CHECK,
+    "judge.checks.availability.liveness": _CHECK,
+    "judge.checks.consistency.duplicates": _CHECK,
+    "judge.checks.consistency.durability": _CHECK,
+    "judge.checks.consistency.linearizability": _CHECK,
+    "judge.checks.consistency.sequential": _CHECK,
+    "judge.checks.consistency.values": _CHECK,
+    "judge.checks.generator": _CHECK,
+    "judge.checks.performance.thresholds": _CHECK,
+    "judge.checks.protocol": _CHECK,
+    "judge.checks.user_code": _CHECK,
+    "judge.transactions.check": _CHECK,
+    "workloads.bank.checker": _CHECK,
+    "workloads.counter.checker": _CHECK,
+    "workloads.lock.checker": _CHECK,
+    "workloads.long_fork.checker": _CHECK,
+    "workloads.queue.checker": _CHECK,
+    "workloads.sets.checker": _CHECK,
+    "judge.checks.consistency.beside_keys": {"checks": "assess"},
+    "judge.checks.invariants": {"checks": "assess"},
+    "judge.checker": {"completed": "with_examined"},
+    "judge.claims": {"as_claimed": "under_claim", "conclude": "verdict_on_claims"},
+    "judge.data.loss_checks": {
+        "check_totals": "assess_totals",
+        "merged": "with_loss_counts",
+        "unless_late": "assess_losses",
+        "with_durability": "add_durability",
+    },
+    "judge.gaps": {
+        "softened": "with_record_gaps",
+        "unproven": "with_lost_workers",
+        "with_damaged_history": "with_history_damage",
+    },
+    "judge.judging": {"checks_of_run": "assess_run"},
+    "judge.models.answers": {"judged_apart": "assess_each_key"},
+    "workloads.ledger.checking.checker": {"check_ledgers": "assess_ledgers"},
+    "workloads.ledger.readers.proof": {"why_unproved": "proof_problem"},
+    "workloads.ledger.readers.read_pages": {"why_truncated": "suspected_truncation"},
+    "workloads.list_append.checker": {"checks_of_appends": "assess_appends"},
 }

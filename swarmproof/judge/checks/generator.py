@@ -3,8 +3,10 @@
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance.evidence import blocked_text
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
     GENERATOR_TROUBLE,
     LAG,
@@ -13,8 +15,8 @@ from swarmproof.judge.kinds import (
     SURPLUS_ARRIVALS,
     UNFINISHED_RUN,
 )
-from swarmproof.judge.verdict import VALID, Check, Examined, grouped
-from swarmproof.judge.weighing import weigh
+from swarmproof.judge.verdict import VALID, Examined, grouped
+from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
@@ -43,7 +45,7 @@ _REASONS_NAMED = 3
 _PATHS_NAMED = 10
 
 
-def check(case: "Case") -> Check | None:
+def assess(case: "Case") -> Assessment | None:
     """The load generator dropped nothing, had what it needed, was not the bottleneck itself, and lost no worker."""
     from swarmproof.judge.observations.accounting import (
         Accounting,  # every Locust process imports this module, but never checks
@@ -55,14 +57,14 @@ def check(case: "Case") -> Check | None:
     lost, dropped, lag_s = load.lost_workers, load.dropped or 0, load.hub_lag_p99_s
     evidence: dict[str, Any] = {"lost_workers": len(lost), "dropped": dropped, "hub_lag_p99_s": lag_s}
     evidence |= load.generator_figures()
-    troubles = _shortages(case, evidence)
+    troubles = list(map(Message, _shortages(case, evidence)))
     if dropped > 0:
-        troubles.append(f"the generator dropped {dropped} arrivals that it could not issue in time")
+        troubles.append(Message(f"the generator dropped {dropped} arrivals that it could not issue in time"))
     if load.rate_counts == TASKS:
-        troubles += _of_tasks(case)
+        troubles += map(Message, _of_tasks(case))
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         troubles.append(
-            Advised(
+            Message(
                 f"a worker's CPU limit stopped it for {throttled:.0%} of the time, which is part of the response times",
                 "raise `cpu_limit` in [load.kubernetes], or add workers",
             )
@@ -71,7 +73,7 @@ def check(case: "Case") -> Check | None:
     not_checked = []
     if load.unsent_files:
         troubles.append(
-            Advised(
+            Message(
                 f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent",
                 "name what they need in `files` of [load.kubernetes]",
             )
@@ -86,7 +88,7 @@ def check(case: "Case") -> Check | None:
             f"the workers issued {grouped(load.issued or 0)} {load.rate_counts} where {grouped(load.due or 0)} were due"
         )
         if surplus < 0:
-            troubles.append(counts)
+            troubles.append(Message(counts))
         else:
             why = ", and a worker's share was reassigned while it was cut off" if load.returned_workers else ""
             not_checked.append(f"the requested rate, which was exceeded: {counts}{why}")
@@ -98,9 +100,10 @@ def check(case: "Case") -> Check | None:
     if advice := load.generator_advice:
         reason = f"no arrival was dropped and no worker lost, but {advice}"
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
-    observations = (*(Observation(GENERATOR_TROUBLE, "", text) for text in troubles), *_lag(load), *found)
-    result = Check(NAME, VALID, reason, evidence, examined=_examined(case), not_checked=tuple(not_checked))
-    return weigh(result, rulings=Accounting(case).rule_on(observations))
+    observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *_lag(load), *found)
+    finding = Finding.of(NAME, VALID, reason)
+    result = Assessment(NAME, [finding], evidence, examined=_examined(case), not_checked=tuple(not_checked))
+    return apply_rulings(result, Accounting(case).rule_on(observations))
 
 
 def was_held_up(load: LoadInfo) -> bool:
@@ -122,7 +125,7 @@ def _lag(load: LoadInfo) -> Iterator[Observation]:
             used = f"it used only {load.generator_cpu_share:.0%} of a core"
             why = f"a busy machine or a blocking call delayed it by up to {lag_s:.2f} s ({used})"
         text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
-        yield Observation(GENERATOR_TROUBLE, LAG, Advised(text, remedy_for_lag(load), in_full=text))
+        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=remedy_for_lag(load))
 
 
 def _some(paths: Sequence[str]) -> str:

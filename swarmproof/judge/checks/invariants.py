@@ -5,16 +5,18 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 from fnmatch import fnmatchcase
+from functools import partial
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.consistency import beside_keys
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.kinds import UNREAD_DATA
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Check, Examined, grouped
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Examined, grouped
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT
 from swarmproof.records.measurements.roles import Role
@@ -31,9 +33,8 @@ _FEW: Final = 3
 _ID: Final = re.compile(r"(/\d+|/[\da-f-]{16,})?/?$")
 
 
-def checks(case: Case) -> list[Check]:
-    found = [_check(entry, lacked_setup=case.without_setup_ns is not None) for entry in case.info.invariants]
-    found = [replace(check, family=INVARIANT) for check in found]
+def assess(case: Case) -> list[Assessment]:
+    found = [_of_outcome(entry, lacked_setup=case.without_setup_ns is not None) for entry in case.info.invariants]
     stalled = _stalled_ledgers(case) if any(check.verdict == VALID for check in found) else []
     return [_with_load(check, case, stalled) if check.verdict == VALID else check for check in found]
 
@@ -42,25 +43,25 @@ def _stalled_ledgers(case: Case) -> list[str]:
     if LEDGER not in case.workloads:
         return []
     accounting = Accounting(case)
-    observed = (one for check in beside_keys.checks(case, LEDGER) for one in check.observations)
+    observed = (one for check in beside_keys.assess(case, LEDGER) for one in check.observations)
     return [one.subject for one in observed if one.kind == STALLED_LEDGER and not accounting.explanation(one)]
 
 
-def _with_load(check: Check, case: Case, stalled: list[str]) -> Check:
+def _with_load(check: Assessment, case: Case, stalled: list[str]) -> Assessment:
     """Qualify an invariant that held: if the load changed nothing, it merely still holds."""
-    title = check.evidence["invariant"]
-    why, omission = (f"the writes of {stalled[0]} did not take effect", "") if stalled else _gaps_in_load(case)
+    title = check.headline.subject
+    why, omission = (Message(f"the writes of {stalled[0]} did not take effect"), "") if stalled else _gaps_in_load(case)
     if why:
-        text = prefixed(f"the invariant {title!r} was not put to the test: ", why)
-        return replace(check, observations=(Observation(UNTESTED_INVARIANTS, title, text),))
+        text = why.with_prefix(f"the invariant {title!r} was not put to the test: ")
+        return replace(check, observations=(Observation.from_message(UNTESTED_INVARIANTS, title, text),))
     return replace(check, not_checked=(*check.not_checked, omission)) if omission else check
 
 
-def _gaps_in_load(case: Case) -> tuple[str, str]:
+def _gaps_in_load(case: Case) -> tuple[Message | None, str]:
     """Return why the load may have changed nothing; or else, as the second text, which part of it did not work."""
     latency, effects = case.latency, case.info.load_effects
     if latency is None:
-        return "", ""
+        return None, ""
     rows = {name: latency.outcomes(name) for name in sorted(latency.rows_in(Role.REQUEST) or latency.operations())}
     writes = _writes_among(rows, effects)
     # A load that only reads has been tested if a read succeeded.
@@ -90,17 +91,17 @@ def _gaps_in_load(case: Case) -> tuple[str, str]:
     if is_tested or not sent or _has_recorded_changes(case):
         names = ", ".join([*failed, *doubtful][:3])
         how = "failed or was redirected each time" if doubtful else "never succeeded"
-        return "", f"invariants under {names}, which {how}" if names and writes else ""
+        return None, f"invariants under {names}, which {how}" if names and writes else ""
     if doubtful:
         path = min(diverted[doubtful[0]], default="")
         remedy = f'if that is the page for a success, add redirects=["{path}"] to @invariant' if path else ""
         text = f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen"
-        return Advised(text, remedy), ""
+        return Message(text, remedy), ""
     if working:
         remedy = f'if {min(working)} changes what it reads, add tolerate = ["refusals"] to the plan'
-        return Advised(f"{failed[0]} never succeeded, and no change was seen", remedy), ""
+        return Message(f"{failed[0]} never succeeded, and no change was seen", remedy), ""
     total = grouped(sum(sent.values()))
-    return f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})", ""
+    return Message(f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})"), ""
 
 
 def _writes_among(names: Iterable[str], effects: LoadEffects | None) -> list[str]:
@@ -132,26 +133,30 @@ def _has_recorded_changes(case: Case) -> bool:
     return bool(changes_keys.any() or (activity.changes & activity.is_ok).any())
 
 
-def _check(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Check:
+def _of_outcome(entry: InvariantOutcome, *, lacked_setup: bool = False) -> Assessment:
     title, message = entry.name, entry.message
-    name, evidence = f"invariant {title}", {"invariant": title, "message": message}
+    evidence = {"invariant": title, "message": message}
+    answer = partial(Assessment, f"{INVARIANT} {title}", evidence=evidence, family=INVARIANT)
     examined = Examined(1, "final states")
     if entry.outcome == HELD:
         omitted = (f"the invariant {title!r} on other instances: {message}",) if message else ()
         text = f"the invariant {title!r} held after the load"
-        return Check(name, VALID, text, evidence, examined=examined, not_checked=omitted)
+        return answer([Finding.of(INVARIANT, VALID, text, subject=title)], examined=examined, not_checked=omitted)
     if entry.outcome == BLIND:
         remedy = "run without workers, or ask the application or a Ledger instead"
         if entry.variables:
             remedy += f"; if its result does not depend on that, add shares={json.dumps(entry.variables)} to @invariant"
         text = f"the invariant {title!r} runs in the master, but reads {message}, which only the workers have changed"
-        text = Advised(text, remedy)
-        return Check(name, UNKNOWN, text, evidence, observations=(Observation(WORKER_ONLY_STATE, title, text),))
+        why = Message(text, remedy)
+        observed = Observation.from_message(WORKER_ONLY_STATE, title, why)
+        return answer([Finding.from_message(WORKER_ONLY_STATE, UNKNOWN, why, subject=title)], observations=(observed,))
     if entry.outcome != VIOLATED:
-        text = prefixed(f"the invariant {title!r} could not be checked: ", Advised.of(message, entry.next_step))
-        return stating(Check(name, UNKNOWN, text, evidence, family=INVARIANT), kind=UNREAD_DATA)
+        why = Message.from_record(message, entry.next_step)
+        why = why.with_prefix(f"the invariant {title!r} could not be checked: ")
+        return answer([Finding.from_message(UNREAD_DATA, UNKNOWN, why, subject=title)])
     sentence = f"the invariant {title!r} is violated: {message}"
     if lacked_setup:
-        return Check(name, UNKNOWN, prefixed(f"{sentence}, but ", SETUP_REMEDY), evidence, examined=examined)
+        why = SETUP_REMEDY.with_prefix(f"{sentence}, but ")
+        return answer([Finding.from_message(INVARIANT, UNKNOWN, why, subject=title)], examined=examined)
     example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
-    return Check(name, INVALID, sentence, evidence, example, examined=examined)
+    return answer([Finding.of(INVARIANT, INVALID, sentence, subject=title)], counterexample=example, examined=examined)

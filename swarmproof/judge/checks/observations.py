@@ -6,15 +6,17 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import services
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.checks.performance.thresholds import limited_failures
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
-from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
+from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.roles import LISTEN, Role
 from swarmproof.records.run.observations import Observation
@@ -26,14 +28,15 @@ NAME: Final = "observations"
 _MOST: Final = 0.5
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
     observations = (*(one for one in case.observations if one.kind not in services.KINDS), *failed_requests(case))
     observations += (*(unanswered(case, case.latency) if case.latency else ()), *_unused_tolerances(case))
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")
-    return Check(NAME, VALID, "none of them decides the verdict", examined=examined, observations=observations)
+    finding = Finding.of(NAME, VALID, "none of them decides the verdict")
+    return Assessment(NAME, [finding], examined=examined, observations=observations)
 
 
 def _unused_tolerances(case: Case) -> tuple[Observation, ...]:

@@ -7,16 +7,17 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import and_more, name_some
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.connections import describe_connections
 from swarmproof.judge.checks.performance.untimed import unverified_events
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.holding import combined, only_holds
 from swarmproof.judge.kinds import REJECTED_REPLIES
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import (
@@ -44,7 +45,7 @@ _DECLARE_STREAM = (
 )
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """None for a bare history, which knows nothing of replies."""
     if case.protocol is None:
         return None
@@ -82,7 +83,7 @@ def check(case: Case) -> Check | None:
     end_ns = case.info.load.end_ns
     end_s = round(case.seconds(end_ns), 3) if end_ns is not None else None
     what = "replies and pushes" if pushes else "replies"
-    answer = partial(Check, NAME, examined=Examined(came + of_others + pushes, what, from_s=0.0, to_s=end_s))
+    answer = partial(Assessment, NAME, examined=Examined(came + of_others + pushes, what, from_s=0.0, to_s=end_s))
     has_listened = Role.PUSH in latency.evidence.roles.values()
     unheard = "pushes: users listened, but none arrived" if has_listened and not pushes else ""
     answer = partial(answer, not_checked=tuple(filter(None, (omitted, unheard, _unchecked_contents(latency)))))
@@ -97,32 +98,36 @@ def check(case: Case) -> Check | None:
         how_many = "one" if len(others) == 1 else len(others)
         crossed = f" (crossed: {how_many} of the sampled replies matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
-        if ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
-            answer = partial(answer, next_step=_DECLARE_STREAM)
-        shown = _counterexample(case, examples, chosen, others) if examples else None
-        result = answer(INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", evidence, shown)
-        has_no_id_matched = not checked and latency.evidence.seconds_observed(UNRETURNED_IDS)
-        return stating(result, next_step=NARROW_IDS) if has_no_id_matched else result
+        step = ""
+        if not checked and latency.evidence.seconds_observed(UNRETURNED_IDS):
+            step = NARROW_IDS
+        elif ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
+            step = _DECLARE_STREAM
+        finding = Finding.of(NAME, INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", step)
+        return answer([finding], evidence, _counterexample(case, examples, chosen, others) if examples else None)
     if doubtful := told.get(WITHOUT_SETUP):
         details = (
             f" ({wrong.operation}: {wrong.detail})" for wrong in case.protocol.examples if wrong.kind == WITHOUT_SETUP
         )
-        return answer(UNKNOWN, prefixed(f"{doubtful} × wrong reply{next(details, '')}, but ", SETUP_REMEDY), evidence)
-    if why := _why_no_result(latency):
-        text = Advised.of(why)
-        return answer(UNKNOWN, Advised(text.sentence, text.next_step, in_full=why + waited), evidence)
+        doubt = SETUP_REMEDY.with_prefix(f"{doubtful} × wrong reply{next(details, '')}, but ")
+        return answer([Finding.from_message(NAME, UNKNOWN, doubt)], evidence)
+    if problem := _why_no_result(latency):
+        finding = Finding.of(NAME, UNKNOWN, problem.sentence, problem.next_step, details=problem.text + waited)
+        return answer([finding], evidence)
     if not checked and not accepted and not pushes:
         if only_holds(latency):
             connections = combined(latency.evidence.load.classes.values())
             examined = Examined(connections.opened.total(), "connections", from_s=0.0, to_s=end_s)
-            return answer(VALID, describe_connections(connections), evidence, examined=examined)
+            return answer([Finding.of(NAME, VALID, describe_connections(connections))], evidence, examined=examined)
         if len(case.events.ledger_acknowledgements):
-            return answer(NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests", evidence)
+            finding = Finding.of(NAME, NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests")
+            return answer([finding], evidence)
         if unheard and not any(latency.outcomes()):
             step = "check that the users subscribe; to only hold connections, use listen() and no on_push"
-            return answer(UNKNOWN, Advised(f"{_NO_REPLY}, and no push arrived", step), evidence)
+            finding = Finding.from_message(NAME, UNKNOWN, Message(f"{_NO_REPLY}, and no push arrived", step))
+            return answer([finding], evidence)
         why = "events without a response time are not replies" if omitted else "there is no data"
-        return answer(UNKNOWN, f"{_NO_REPLY}: {why}{waited}", evidence)
+        return answer([Finding.of(NAME, UNKNOWN, f"{_NO_REPLY}: {why}{waited}")], evidence)
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
     besides = f", {plural(failed, 'request')} failed" if failed else ""
     said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
@@ -132,11 +137,12 @@ def check(case: Case) -> Check | None:
         said.append(f"{grouped(accepted)} responses passed their clients' checks")
         if rejected:
             said.append(f"{plural(rejected, 'request')} failed, which is not a protocol violation")
-    result = answer(VALID, Advised(said[0], in_full="; ".join(said) + waited), evidence)
+    kind, sentence = NAME, said[0]
     if despite_status := latency.evidence.rejected_replies.total():
-        sentence = f"{said[0]}, but the client rejected {plural(despite_status, 'response')} with a 2xx status"
-        return stating(result, kind=REJECTED_REPLIES, sentence=sentence)
-    return result
+        kind = REJECTED_REPLIES
+        sentence += f", but the client rejected {plural(despite_status, 'response')} with a 2xx status"
+
+    return answer([Finding.of(kind, VALID, sentence, details="; ".join(said) + waited)], evidence)
 
 
 def _unchecked_contents(latency: LatencyStore) -> str:
@@ -145,21 +151,21 @@ def _unchecked_contents(latency: LatencyStore) -> str:
     return f"the contents of replies to {name_some(names)}: there was no expect= or check" if names else ""
 
 
-def _why_no_result(latency: LatencyStore) -> str:
-    """Explain why the successes of a run do not show that the server did anything for the tasks; "" if they do."""
+def _why_no_result(latency: LatencyStore) -> Message | None:
+    """Explain why the successes of a run do not show that the server did anything for the tasks; None if they do."""
     evidence = latency.evidence
     outcomes = [latency.outcomes(name) for name in latency.rows_in(Role.REQUEST) if name not in evidence.one_way]
     errors = evidence.seconds_observed(ACCEPTED_ERRORS).total()
     if sum(counts[OK] for counts in outcomes) > errors:
-        return ""
+        return None
     if errors:
-        return Advised("every reply was an error that check accepted", "reject them there, and pass allow_errors=")
+        return Message("every reply was an error that check accepted", "reject them there, and pass allow_errors=")
     for name in () if latency.count_in(Role.CONNECT, OK) else latency.rows_in(Role.SETUP):
         if latency.outcomes(name)[FAILED]:
-            return f"on_connect never succeeded: {name} failed"
+            return Message(f"on_connect never succeeded: {name} failed")
     has_others = latency.count_in(Role.SETUP, OK) or latency.count_in(Role.PUSH, OK)
     has_tried = any(sum(counts[:3]) for counts in outcomes)
-    return "no request of a task got a valid reply" if has_others and has_tried else ""
+    return Message("no request of a task got a valid reply") if has_others and has_tried else None
 
 
 def _outcomes(latency: LatencyStore) -> tuple[list[int], list[int]]:

@@ -6,9 +6,11 @@ Such a value reads as its default, which may hide a lost worker, a threshold or 
 from typing import Any, Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import UNFINISHED_RUN
-from swarmproof.judge.verdict import VALID, Check
+from swarmproof.judge.verdict import VALID
 from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation
 from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run_directory import RUN_JSON
@@ -18,7 +20,7 @@ NAME: Final = "records"
 _AFTER_TERMINATION: Final = "run it again; to end a run early with a verdict, use `swarmproof down` or one Ctrl-C"
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """Return no check if the records are whole. The rules for its observations make it UNKNOWN."""
     found = [Observation(DAMAGED_RECORDS, name, text) for name, text in case.damage.items()]
     if damaged := case.info.damaged:
@@ -35,4 +37,4 @@ def check(case: Case) -> Check | None:
     evidence: dict[str, Any] = {"damaged": damaged, "damaged_files": dict(case.damage)}
     if case.operations_before > case.operations:  # this verdict replaces the one that has the number
         evidence["operations_before"] = case.operations_before
-    return Check(NAME, VALID, "", evidence, observations=tuple(found))
+    return Assessment(NAME, [Finding.of(NAME, VALID, "")], evidence, observations=tuple(found))

@@ -6,22 +6,21 @@ Neither does a call that the fault broke and that its client did not report; the
 """
 
 from collections import Counter
-from collections.abc import Collection
 from functools import partial
 from typing import Any, NamedTuple
 
-from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import some_clauses
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.checks.load.failed_load import FailedLoad
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION, UNPROVEN_RECOVERY
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.reconnects import Omission
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, grouped, plural
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, Place, Raised
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
@@ -43,18 +42,19 @@ class _Unexplained(NamedTuple):
     message: str
     number: int
     omission: Omission | None
+    kind: str
 
     def __str__(self) -> str:
         return f"{grouped(self.number)} × {self.place.exception}{_said(self.message)}{_where(self.place)}"
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """None when nothing was raised."""
     if case.latency is None or not (raised := case.latency.evidence.raised):
         return None
     accounting, users = Accounting(case), case.info.load.users or 1
     observations: list[Observation] = []
-    found: list[_Unexplained] = []
+    in_order: list[_Unexplained] = []
     excused, outages = 0, _violating_outages(case, accounting)
     for place, what in raised.items():
         omission = _omission(case, place, what)
@@ -77,46 +77,44 @@ def check(case: Case) -> Check | None:
         if (others := what.count - explained) > 0:
             observations.append(observe(None, None, others))  # without a time, no fault explains it
             if not accounting.explanation(observations[-1]):
-                found.append(_Unexplained(place, what.message, others, omission))
-    found.sort(key=lambda entry: (not entry.place.is_check, -entry.number, entry.place))
+                in_order.append(_Unexplained(place, what.message, others, omission, kind))
+    found = sorted(in_order, key=lambda entry: (not entry.place.is_check, -entry.number, entry.place))
     asserts = [entry for entry in found if entry.place.is_check and not entry.omission]
     evidence: dict[str, Any] = {
         "failed_asserts": sum(entry.number for entry in asserts),
         "exceptions": sum(entry.number for entry in found if not entry.place.is_check),
         "after_requests_broken_by_faults": excused,
-        "raised": [{**place._asdict(), "message": text, "count": count} for place, text, count, _ in found[:_KEPT]],
+        "raised": [{**place._asdict(), "message": text, "count": count} for place, text, count, *_ in found[:_KEPT]],
     }
     examined = Examined(sum(what.count for what in raised.values()), "exceptions")
-    answer = partial(Check, NAME, examined=examined, observations=tuple(observations))
+    answer = partial(Assessment, NAME, examined=examined, observations=tuple(observations))
     if not found:
         why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
-        return answer(VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}", evidence)
+        finding = Finding.of(NAME, VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}")
+        return answer([finding], evidence)
     if asserts:
         place, message, *_ = asserts[0]
         sentence = f"an assert of the scenario failed in {place.task} ({place.line}){_said(message)}"
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
         reason = f"{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
-        return answer(
-            INVALID, Advised(f"an assert failed: {asserts[0]}{_others(asserts)}", in_full=reason), evidence, example
-        )
+        brief = f"an assert failed: {asserts[0]}{_others(asserts)}"
+        subject = next(entry.place.exception for entry in in_order if entry.kind == FAILED_ASSERT)
+        return answer([Finding.of(FAILED_ASSERT, INVALID, brief, subject=subject, details=reason)], evidence, example)
+    kind, subject = in_order[0].kind, in_order[0].place.exception
     if omission := found[0].omission:
-        doubtful = [entry for entry in found if entry.omission]
-        return answer(UNKNOWN, prefixed(f"{_named(doubtful)}, but ", omission.value), evidence)
+        doubt = omission.value.with_prefix(f"{_named([entry for entry in found if entry.omission])}, but ")
+        return answer([Finding.from_message(kind, UNKNOWN, doubt, subject=subject)], evidence)
     reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
     is_unreported = bool(raised[found[0].place].calls_by_second(BROKEN_CALLS))
     step = _CHECK_THE_RESPONSE if follow_failures else _REPORT_IT if is_unreported else ""
-    result = answer(UNKNOWN, Advised(f"the script raised {found[0]}{_others(found)}", step, in_full=reason), evidence)
-    # Without a connection, `on_connect` has never stored what the tasks need.
-    return _blame_requests(result, case, NEVER_WORKED if follow_failures else {NO_CONNECTION})
-
-
-def _blame_requests(result: Check, case: Case, kinds: Collection[str]) -> Check:
-    """If the load has one of these reasons for never working, that is the cause of the exceptions."""
-    cause = FailedLoad(case, case.latency).of_whole_load() if case.latency else None
-    return (
-        stating(result, kind=cause.kind, sentence=cause.text, next_step="") if cause and cause.kind in kinds else result
-    )
+    brief = f"the script raised {found[0]}{_others(found)}"
+    finding = Finding.of(kind, UNKNOWN, brief, step, subject=subject, details=reason)
+    # A load that never worked causes exceptions. Without a connection, `on_connect` has not stored what the tasks need.
+    cause = FailedLoad(case, case.latency).of_whole_load()
+    if cause and cause.kind in (NEVER_WORKED if follow_failures else {NO_CONNECTION}):
+        finding = Finding.of(cause.kind, UNKNOWN, cause.text, details=reason)
+    return answer([finding], evidence)
 
 
 def _violating_outages(case: Case, accounting: Accounting) -> set[range]:

@@ -1,13 +1,17 @@
 """What the searches for lost writes have in common: the final reads, the counts, and the verdict that follows."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import accumulate
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment, WriteCounts
 from swarmproof.judge.data.write_marks import TimedWrite, marks
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
+from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES
+from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
 from swarmproof.records.histories.operations import OK
 
@@ -66,6 +70,8 @@ class Losses:
     not_checked: tuple[str, ...] = ()
     #: The lost writes, if the history shows which they are: (key or value, sent, acknowledged), in nanoseconds.
     missing: list[tuple[Any, int, int]] = field(default_factory=list)
+    #: What `may_hide` has put into `undecided`, with its advice.
+    _hidden: Message | None = field(default=None, init=False, repr=False, compare=False)
 
     def may_hide(self, losses: str, advice: str, *, is_foreign: bool = False) -> None:
         """Note that the writes were chosen so that no read could show these `losses`.
@@ -75,31 +81,44 @@ class Losses:
         self.at_least = True
         if is_foreign:
             self.not_checked += (losses,)
-        else:
-            self.undecided = self.undecided or Advised(f"no read can show {losses}", advice)
+        elif not self.undecided:
+            self._hidden = Message(f"no read can show {losses}", advice)
+            self.undecided = self._hidden.text
 
     def as_check(self, start_ns: int | None = None) -> Check:
         """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes.
 
         With `Asked.start_ns`, the report's timeline shows the `missing` writes.
         """
-        verdict, reason = self._verdict()
+        return as_check(self.assess(start_ns))
+
+    def assess(self, start_ns: int | None = None) -> Assessment:
+        """The internal form of `as_check`."""
+        finding, writes = self._finding(), WriteCounts(self.acknowledged, headline_total=self.acknowledged)
         evidence = {**self.evidence, "acknowledged_writes": self.acknowledged}
-        if verdict != UNKNOWN:
+        if finding.effect != UNKNOWN:
+            writes = replace(writes, lost=self.lost, duplicated=self.duplicated, is_lower_bound=self._bound)
             evidence |= {"lost_writes": self.lost, "duplicated_writes": self.duplicated, "lost_at_least": self._bound}
         if self.lost and self.missing and start_ns is not None:
-            evidence["marks"] = marks("lost", map(TimedWrite._make, self.missing), start_ns)
-        left_out = (self.undecided,) if self.undecided and verdict == INVALID else ()
+            writes = replace(writes, marks=marks("lost", map(TimedWrite._make, self.missing), start_ns))
+            evidence["marks"] = writes.marks
+        left_out = (self.undecided,) if self.undecided and finding.effect == INVALID else ()
         examined = Examined(self.acknowledged, f"acknowledged {self.unit}s")
-        return Check(
-            NAME, verdict, reason, evidence, self.example, examined=examined, not_checked=self.not_checked + left_out
+        return Assessment(
+            NAME,
+            [finding],
+            evidence,
+            self.example,
+            writes=writes,
+            examined=examined,
+            not_checked=self.not_checked + left_out,
         )
 
     @property
     def _bound(self) -> bool:
         return bool(self.lost and (self.at_least or self.undecided))
 
-    def _verdict(self) -> tuple[str, str]:
+    def _finding(self) -> Finding:
         writes = plural(self.acknowledged, f"acknowledged {self.unit}")
         wrong = []
         if self.lost:
@@ -108,12 +127,14 @@ class Losses:
         if self.duplicated:
             wrong.append(f"{plural(self.duplicated, self.unit)} took effect more than once")
         if wrong:
-            return INVALID, self.reason or ", and ".join(wrong)
+            return Finding.of(LOST_WRITES if self.lost else DUPLICATES, INVALID, self.reason or ", and ".join(wrong))
         if not self.acknowledged:
-            return UNKNOWN, f"no {self.unit} was acknowledged, so nothing could be lost"
+            return Finding.of(NAME, UNKNOWN, f"no {self.unit} was acknowledged, so nothing could be lost")
+        if self._hidden and self.undecided == self._hidden.text:  # a checker may have replaced it since
+            return Finding.from_message(NAME, UNKNOWN, self._hidden)
         if self.undecided:
-            return UNKNOWN, self.undecided
-        return VALID, self.reason or f"{writes} all found"
+            return Finding.of(NAME, UNKNOWN, self.undecided)
+        return Finding.of(NAME, VALID, self.reason or f"{writes} all found")
 
 
 def last_acknowledged(writes: Iterable[Event]) -> dict[Any, int]:

@@ -4,11 +4,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.finding import LostWrites
 from swarmproof.judge.kinds import LOST_WRITES
-from swarmproof.judge.questions import INVALID, LostWrites
-from swarmproof.judge.verdict import Check, Examined, grouped
-from swarmproof.judge.weighing import findings_of, stating
+from swarmproof.judge.questions import INVALID
+from swarmproof.judge.verdict import Examined, grouped
 from swarmproof.records.run.faults import FaultPeriod
 
 #: The kinds of mark that count as lost writes.
@@ -21,17 +22,17 @@ _SAME_DATA: Final = "check that both versions and any migration keep the same da
 _WITHOUT_FAULT: Final = "see in the server's log whether those writes (--details) were never stored, or undone later"
 
 
-def with_loss_times(check: Check, case: Case) -> Check:
-    """Return a weighed check with `Finding.loss`. One that has stated its finding keeps that sentence."""
-    facts, examined = check.evidence, check.examined or Examined(0)
-    lost, acknowledged = facts.get("lost_writes"), facts.get("acknowledged_writes")
-    if check.verdict != INVALID or not (isinstance(lost, int) and isinstance(acknowledged, int)):
+def with_loss_times(check: Assessment, case: Case) -> Assessment:
+    """Add `Finding.loss` to a headline about lost writes, and name their fault in it if they have one."""
+    finding, writes, examined = check.headline, check.writes, check.examined or Examined(0)
+    lost, acknowledged = writes.lost, writes.acknowledged
+    if (finding.kind, finding.effect) != (LOST_WRITES, INVALID):
         return check
-    if (finding := findings_of(check)[0]).kind != LOST_WRITES:
+    if not (isinstance(lost, int) and isinstance(acknowledged, int)):  # a plugin may have stated anything
         return check
-    loss, when = LostWrites(lost, acknowledged, examined.what, bool(facts.get("lost_at_least"))), ""
+    loss, when = LostWrites(lost, acknowledged, examined.what, writes.is_lower_bound), ""
     next_step = finding.next_step or ("" if case.fault_periods else _WITHOUT_FAULT)
-    marks = [mark for mark in facts.get("marks", ()) if mark["kind"] in _LOST]
+    marks = [mark for mark in writes.marks if mark["kind"] in _LOST]
     pause_s = ((examined.to_s or 0) - (examined.from_s or 0)) / max(acknowledged, 1)
     if sum(mark["count"] for mark in marks) == lost and (found := _fault_of(marks, pause_s, case)):
         fault, before_s = found
@@ -41,15 +42,15 @@ def with_loss_times(check: Check, case: Case) -> Check:
             when = f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
         if any(FaultPeriod.of(one) == fault and one.deploy and one.deploy.changes for one in case.faults):
             when, next_step = f" when a new version of {fault.victims} was deployed", next_step or _SAME_DATA
-    if check.findings:
-        return stating(check, loss=loss, next_step=next_step)
-    acknowledged = facts.get("acknowledged", acknowledged) if check.family else acknowledged  # without a ledger's edits
-    sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(acknowledged)} {loss.what}"
+    check = check.with_headline(replace(finding, loss=loss).with_diagnosis(next_step))
+    if writes.headline_total is None:
+        return check
+    sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(writes.headline_total)} {loss.what}"
     sentence += f" {'was' if lost == 1 else 'were'} lost{when}"
-    if duplicated := facts.get("duplicated_writes"):
+    if duplicated := writes.duplicated:
         sentence += f", and {grouped(duplicated)} took effect more than once"
     sentence = f"{finding.subject}: {sentence}" if finding.subject else sentence
-    return stating(check, loss=loss, sentence=sentence, next_step=next_step)
+    return check.reworded(sentence, details=check.reason)
 
 
 def _fault_of(

@@ -1,4 +1,4 @@
-"""What the judges of models say: a check, with the operations that prove it."""
+"""What the checkers of simple models share: building an assessment with its proof, and checking each key separately."""
 
 import sys
 from collections import Counter
@@ -6,25 +6,27 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_key_unpacked
-from swarmproof.judge.verdict import INVALID, SEVERITY, UNKNOWN, VALID, Check
+from swarmproof.judge.verdict import INVALID, SEVERITY, UNKNOWN, VALID
 from swarmproof.records.histories.operations import FAIL, HistoryError
 
 
 class Sum(NamedTuple):
-    """What is wrong in all locks of a run together. `reason`: "" when nothing is."""
+    """The violations of all locks of a run together. `reason` is empty if there are none."""
 
     reason: str
     evidence: dict[str, float]
 
 
-class Answers:
-    """The answers to the question of one model about these operations.
+class Assessor:
+    """Builds the assessment of one model for these operations.
 
-    Errors: HistoryError when there are others than those that it `knows`: nobody could tell what they did.
+    Errors: HistoryError for an operation that is not in `knows`, because its effect is unknown.
     """
 
     def __init__(self, name: str, events: Sequence[Event], knows: Sequence[str], start_ns: int | None = None) -> None:
@@ -34,16 +36,16 @@ class Answers:
             raise HistoryError(f"the model {name} has no operation {other!r}: it has {', '.join(knows)}")
         self._start_ns = min((event.call_ns for event in events), default=0) if start_ns is None else start_ns
 
-    def wrong(self, kind: str, sentence: str, *proof: Event) -> Check:
-        """`kind`: the anomaly in a few words. `proof`: operations that cannot all have been answered rightly."""
+    def violation(self, kind: str, sentence: str, *proof: Event) -> Assessment:
+        """`kind`: the anomaly in a few words. `proof`: operations that cannot all have had correct replies."""
         example = {"kind": kind, "sentence": sentence, "operations": [self._shown(event) for event in proof]}
-        return Check(self.name, INVALID, Advised(f"{kind}: {sentence}", in_full=kind), {}, example)
+        return Assessment(self.name, [Finding.of(self.name, INVALID, f"{kind}: {sentence}", details=kind)], {}, example)
 
-    def right(self, reason: str, *not_checked: str) -> Check:
-        return Check(self.name, VALID, reason, not_checked=not_checked)
+    def passed(self, reason: str, *not_checked: str) -> Assessment:
+        return Assessment(self.name, [Finding.of(self.name, VALID, reason)], not_checked=not_checked)
 
-    def undecided(self, reason: str) -> Check:
-        return Check(self.name, UNKNOWN, reason)
+    def unknown(self, reason: str, next_step: str = "") -> Assessment:
+        return Assessment(self.name, [Finding.from_message(self.name, UNKNOWN, Message(reason, next_step))])
 
     def at(self, moment_ns: int) -> str:
         """A moment in seconds from the start."""
@@ -62,12 +64,12 @@ class Answers:
         return shown
 
 
-def judged_apart(
-    events: Sequence[Event], check: Callable[[Sequence[Event]], Check], *, one_is_enough: bool = False
-) -> Check:
-    """The answer for a history of several keys (two locks, three queues): each is judged by itself, the worst counts.
+def assess_each_key(
+    events: Sequence[Event], check: Callable[[Sequence[Event]], Assessment], *, one_is_enough: bool = False
+) -> Assessment:
+    """Check each key of a history separately, such as two locks or three queues, and return the worst result.
 
-    `one_is_enough`: where nothing can be told of some keys, what is known of the others decides.
+    `one_is_enough`: if some keys are undecided, the others decide.
     Errors: HistoryError when only some operations name their key.
     """
     events = with_keys(events)
@@ -84,10 +86,10 @@ def judged_apart(
         left_out += tuple(f"{count} of {len(parts)} keys ({reason})" for reason, count in undecided.items())
         checks = decided
     key, worst = max(checks.items(), key=lambda item: SEVERITY[item[1].verdict])
-    found = replace(worst, reason=prefixed(f"{key}: ", worst.reason), not_checked=left_out)
+    found = replace(worst.with_headline(worst.headline.with_prefix(f"{key}: ")), not_checked=left_out)
     if worst.verdict not in (INVALID, UNKNOWN):
         number = f"all {len(parts)}" if len(checks) == len(parts) else f"{len(checks)} of {len(parts)}"
-        found.reason = f"{number} keys passed; {found.reason}"
+        found = found.reworded(f"{number} keys passed; {found.reason}")
     elif example := worst.counterexample:
         found.counterexample = example | {"sentence": f"{key}: {example['sentence']}"}
     return found
@@ -101,7 +103,7 @@ def by_key(events: Sequence[Event]) -> dict[Any, list[Event]]:
 
 
 def with_keys(events: Sequence[Event]) -> Sequence[Event]:
-    """With the key in `key`, also where the history has it in the value."""
+    """Return the events with `key` set, also if the history has the key in the value."""
     if (events and events[0].key is not None) or not _keys_in_values(events):
         return events
     return [with_key_unpacked(event) for event in events if event.value is not None]
@@ -119,12 +121,12 @@ def _keys_in_values(events: Sequence[Event]) -> bool:
 
 
 def rounding(numbers: Sequence[float], steps: int = 0) -> float:
-    """How far a sum of these may be off after so many steps, here or in the store: numbers with a point are rounded."""
+    """Return the largest floating-point error of a sum of these numbers after `steps` further operations."""
     if all(type(number) is int for number in numbers):
         return 0
     return 4 * sys.float_info.epsilon * (len(numbers) + steps) * sum(map(abs, numbers))
 
 
 def as_said(number: float) -> float:
-    """Without what rounding left behind the last digit."""
+    """Round a number for a message, to hide floating-point errors."""
     return number if isinstance(number, int) else float(f"{number:.12g}")

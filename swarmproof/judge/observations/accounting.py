@@ -4,15 +4,15 @@ import contextlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.kinds.row import Kind
 from swarmproof.judge.kinds.table import kind_of_observation
+from swarmproof.judge.observations.rulings import Ruling
 from swarmproof.judge.observations.tolerances import Tolerance, parse_tolerance
 from swarmproof.judge.questions import EXPLAINED, NOTED
-from swarmproof.judge.verdict import INVALID, UNKNOWN, Ruling
+from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import REMOVED_POD, RESTART, UNHEALTHY, UNRECOVERED
@@ -96,7 +96,7 @@ class Accounting:
         """Return the rulings, the most severe first. Like observations with the same explanation are merged."""
         groups: dict[tuple[str, str, str, str], list[Observation]] = {}
         for one in observations:
-            groups.setdefault((one.kind, one.subject, one.text, self.explanation(one)), []).append(one)
+            groups.setdefault((one.kind, one.subject, one.full_text, self.explanation(one)), []).append(one)
         rulings = [self._ruling(group, key[-1]) for key, group in groups.items()]
         return sorted(rulings, key=lambda ruling: _WORST_FIRST.index(ruling.effect))
 
@@ -110,12 +110,13 @@ class Accounting:
         return Ruling(
             first.kind,
             first.subject,
-            first.text,
+            first.full_text,
             EXPLAINED if explanation else kind.effect or UNKNOWN,
             explained_by=explanation,
             count=sum(one.count for one in group),
             from_s=round(max(0.0, self._case.seconds(min(times))), 1) if times else None,
             to_s=round(max(0.0, self._case.seconds(max(times))), 1) if times else None,
             is_listed=not explanation or kind.is_always_listed,
-            next_step=first.next_step or Advised.of(first.text).next_step,
+            next_step=first.next_step,
+            brief=first.text,
         )

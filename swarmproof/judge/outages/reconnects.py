@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import NamedTuple
 
+from swarmproof.core.message import Message
 from swarmproof.judge.outages.periods import Period
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
@@ -16,8 +17,8 @@ class Omission(Enum):
     """What a script did not do after it had lost a connection. The values are clauses with the remedy."""
 
     SETUP = SETUP_REMEDY
-    DIAL = "the script did not replace its lost connection (catch the error and connect again)"
-    TIMEOUT = "its users went on waiting for pods that were gone (give the requests a timeout)"
+    DIAL = Message("the script did not replace its lost connection (catch the error and connect again)")
+    TIMEOUT = Message("its users went on waiting for pods that were gone (give the requests a timeout)")
 
 
 class ScriptCause(NamedTuple):

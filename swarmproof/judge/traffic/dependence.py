@@ -2,7 +2,6 @@
 
 from typing import Final
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.listing import name_some
 from swarmproof.judge.case import Case
 from swarmproof.judge.outages.detection import Impact, only_slows
@@ -32,7 +31,5 @@ def _present_at(case: Case, fault: FaultRecord) -> set[str]:
     return {name for target in case.info.targets for name in target.member_names_at(fault.requested_ns)}
 
 
-def describe_dependence(fault: FaultRecord) -> Advised:
-    """Return the finding and its remedy."""
-    text = f"all users depended on {name_some(fault.members)}, so they waited for its return and tested no failover"
-    return Advised(text, USE_ALL_NODES, in_full=text)
+def describe_dependence(fault: FaultRecord) -> str:
+    return f"all users depended on {name_some(fault.members)}, so they waited for its return and tested no failover"

@@ -4,11 +4,13 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any, Final
 
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.transactions import levels
 from swarmproof.judge.transactions.anomalies import Anomaly
 from swarmproof.judge.transactions.contention import untested
 from swarmproof.judge.transactions.isolation import Isolation
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, grouped
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped
 
 NAME: Final = "isolation"
 
@@ -16,7 +18,7 @@ NAME: Final = "isolation"
 _MOST_LISTED: Final = 8
 
 
-def check(found: Isolation, claimed: str = levels.SERIALIZABLE, *, is_required: bool = True) -> Check:
+def assess(found: Isolation, claimed: str = levels.SERIALIZABLE, *, is_required: bool = True) -> Assessment:
     """`claimed`: one of `levels.LEVELS`. `is_required`: whether transactions must have overlapped."""
     answer = _answer(found, claimed)
     undecided = levels.weakest(found.unsettled - found.refuted)
@@ -26,7 +28,7 @@ def check(found: Isolation, claimed: str = levels.SERIALIZABLE, *, is_required: 
     return answer
 
 
-def _answer(found: Isolation, claimed: str) -> Check:
+def _answer(found: Isolation, claimed: str) -> Assessment:
     refuted = found.refuted
     is_untested = found.overlapping == 0
     stands = [] if found.undecidable or is_untested else levels.strongest(refuted | found.unsettled, timed=found.timed)
@@ -45,18 +47,20 @@ def _answer(found: Isolation, claimed: str) -> Check:
         weaker = [level for level in levels.weakest(refuted) if level in levels.weaker_than(claimed)]
         nor = f", nor {weaker[0]}" if weaker else ""
         reason = f"not {claimed}{nor}: {against.name}{standing}"
-        return Check(NAME, INVALID, reason, evidence, _counterexample(found, against, claimed))
+        return Assessment(NAME, [Finding.of(NAME, INVALID, reason)], evidence, _counterexample(found, against, claimed))
     if found.undecidable:
-        return Check(NAME, UNKNOWN, found.undecidable, evidence)
+        return Assessment(NAME, [Finding.of(NAME, UNKNOWN, found.undecidable)], evidence)
     if not found.reads:
-        return Check(NAME, UNKNOWN, "no transaction is known to have read anything", evidence)
+        return Assessment(NAME, [Finding.of(NAME, UNKNOWN, "no transaction is known to have read anything")], evidence)
     if claimed in found.unsettled:
-        return Check(NAME, UNKNOWN, f"{claimed}: {found.why_unsettled}", evidence)
+        return Assessment(NAME, [Finding.of(NAME, UNKNOWN, f"{claimed}: {found.why_unsettled}")], evidence)
     if claimed in levels.OF_REAL_TIME and not found.timed:
-        return Check(NAME, UNKNOWN, f"{claimed} requires timestamps, and the history has none", evidence)
+        finding = Finding.of(NAME, UNKNOWN, f"{claimed} requires timestamps, and the history has none")
+        return Assessment(NAME, [finding], evidence)
     overlapping = f", of which {grouped(found.overlapping)} overlapped on a key" if found.overlapping else ""
     more = "" if claimed in stands or is_untested else f"; {_satisfied(stands, 'also ')}"
-    return Check(NAME, VALID, f"{claimed}: {grouped(found.transactions)} transactions{overlapping}{more}", evidence)
+    finding = Finding.of(NAME, VALID, f"{claimed}: {grouped(found.transactions)} transactions{overlapping}{more}")
+    return Assessment(NAME, [finding], evidence)
 
 
 def _satisfied(names: Sequence[str], also: str = "") -> str:

@@ -10,12 +10,14 @@ from typing import Final, Protocol
 
 import numpy as np
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.kinds import NOTHING_EXAMINED
 from swarmproof.judge.transactions.columns import Ints
-from swarmproof.judge.verdict import VALID, Check, plural
-from swarmproof.judge.weighing import Doubt, weigh
+from swarmproof.judge.verdict import UNKNOWN, VALID, plural
+from swarmproof.judge.weighing import doubt_pass
 from swarmproof.records.histories.operations import OK
 
 #: Keys are examined in groups of about this many accesses, to bound the memory.
@@ -64,23 +66,24 @@ def contended(call: Ints, ret: Ints, counts: np.ndarray, writes: _Accesses, read
     return int(found.sum())
 
 
-def untested(check: Check, transactions: int, *, is_required: bool) -> Check:
+def untested(check: Assessment, transactions: int, *, is_required: bool) -> Assessment:
     """What becomes of a valid check without contention. Where it stays valid, it says nothing about isolation."""
     why = f"0 of {plural(transactions, 'transaction')} overlapped another on a key"
     advice = "use more users, a higher rate or fewer keys"
     if is_required:
-        return weigh(check, [Doubt(NOTHING_EXAMINED, Advised(f"{why}, so isolation was not tested", advice))])
+        doubt = Message(f"{why}, so isolation was not tested", advice)
+        return doubt_pass(check, Finding.from_message(NOTHING_EXAMINED, UNKNOWN, doubt))
     reason = f"no anomaly, but isolation was not tested: {why}"
-    return replace(check, reason=reason, not_checked=(*check.not_checked, f"isolation under concurrency ({why})"))
+    return replace(check.reworded(reason), not_checked=(*check.not_checked, f"isolation under concurrency ({why})"))
 
 
 def with_contention(
-    check: Check,
+    check: Assessment,
     events: Sequence[Event],
     accesses: Callable[[Event], Iterable[tuple[Hashable, bool]]],
     *,
     is_required: bool,
-) -> Check:
+) -> Assessment:
     """Add the contention to a valid check. `accesses` gives an event's keys, and whether it wrote each."""
     if check.verdict != VALID:
         return check
@@ -96,4 +99,4 @@ def with_contention(
     check = replace(check, evidence=check.evidence | {"overlapping": count})
     if not count:
         return untested(check, len(sent), is_required=is_required)
-    return replace(check, reason=f"{check.reason}; {plural(count, 'transaction')} overlapped on a key")
+    return check.reworded(f"{check.reason}; {plural(count, 'transaction')} overlapped on a key")

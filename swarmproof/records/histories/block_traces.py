@@ -10,7 +10,7 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.protocols.grpc import Code
 from swarmproof.records.storage.streams import HistoryError
 from swarmproof.records.tracking.call_outcomes import Answer, Delivery
@@ -143,12 +143,12 @@ class BlockTrace(NamedTuple):
             for attempt in self.attempts
         )
 
-    def advice(self) -> str:
+    def advice(self) -> Message:
         """Return the end of a message about an unclear outcome: the attempts, and how the script can make it clear."""
         remedy = "check the response in the block, and call ref.acknowledge(), ref.refuse() or ref.unknown()"
         if 202 in self.statuses:
             remedy = f'status 202 needs a deadline, such as within="30s"; otherwise {remedy}'
-        return Advised(f"a block ({str(self) or 'no request was seen in it'})", remedy)
+        return Message(f"a block ({str(self) or 'no request was seen in it'})", remedy)
 
     def __str__(self) -> str:
         shown = self.attempts[-_MAX_SHOWN_ATTEMPTS:]

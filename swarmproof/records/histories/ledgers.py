@@ -22,7 +22,7 @@ from functools import lru_cache
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.records.histories.block_traces import PACKED_PREFIX, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.events import EventLog, RecordedEvent
@@ -263,9 +263,9 @@ class LedgerLog(NamedTuple):
         """Call it before the end of a write or edit whose connection lacked the requests of `on_start`."""
         self._note(DETAIL, [key, None, 1, WITHOUT_SETUP])
 
-    def proof(self, ref: str | None, *, error: str = "") -> None:
+    def proof(self, ref: str | None, *, error: str = "", next_step: str = "") -> None:
         """The reader found this write or, with `error`, did not. One success proves it."""
-        self._note(PROOF, ref, error=self._with_next_step(error))
+        self._note(PROOF, ref, error=self._with_next_step(error, next_step))
 
     def begin_read(self) -> int:
         """Call it before the reader is first called. Returns the number for `end_read` or `fail_read`."""
@@ -279,12 +279,14 @@ class LedgerLog(NamedTuple):
         *,
         stored: Mapping[str, str] | None = None,
         values: Mapping[str, Values] | None = None,
+        next_step: str = "",
     ) -> None:
         """`found`: the refs or ids that exist, with repetitions. `stored`: by id, the ref that a lookup returned.
 
-        Only a ledger's last record is judged; `how` has what the earlier reads showed.
+        Only a ledger's last record is judged; `how` has what the earlier reads showed. `next_step` is the advice
+        for `how.doubt`.
         """
-        total, how = 0, how._replace(doubt=self._with_next_step(how.doubt))
+        total, how = 0, how._replace(doubt=self._with_next_step(how.doubt, next_step))
         parts = (FOUND, found), (FOUND, (stored or {}).items()), (VALUES, (values or {}).items())
         for what, part in parts:
             items = iter(part)
@@ -294,15 +296,15 @@ class LedgerLog(NamedTuple):
         self.log.complete(number, OK, value={**how._asdict(), "number": number, "total": total})
         self.log.flush()
 
-    def fail_read(self, number: int, error: str) -> None:
-        self.log.complete(number, FAIL, error=self._with_next_step(error))
+    def fail_read(self, number: int, error: str, next_step: str = "") -> None:
+        self.log.complete(number, FAIL, error=self._with_next_step(error, next_step))
         self.log.flush()
 
-    def _with_next_step(self, problem: str) -> str:
+    def _with_next_step(self, problem: str, next_step: str) -> str:
         """Record the advice in a problem of the reader, because a failed event has room only for the whole text."""
-        if next_step := Advised.of(problem).next_step:
+        if next_step:
             self._note(DECLARE, LEDGER_FORMAT.stamp({"next_step": next_step}))
-        return str(problem)
+        return Message(problem, next_step).text
 
     def _note(self, what: str, value: Any, *, error: str = "") -> None:
         # `final` keeps these out of the users' operations.

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 
 FAILED_ASSERT: Final = "failed assert"
 UNFINISHED_CHECK: Final = "unfinished check"
@@ -30,8 +30,8 @@ SLOW_STOP: Final = "slow stop"
 
 #: Ends the reason of each finding that `SETUP_NOT_REPEATED` puts in doubt.
 _NO_SETUP: Final = "users reconnected without repeating the requests of on_start"
-SETUP_REMEDY: Final = Advised(
-    _NO_SETUP, "move those requests from on_start to on_connect", in_full=f"{_NO_SETUP} (send them in on_connect)"
+SETUP_REMEDY: Final = Message(
+    _NO_SETUP, "move those requests from on_start to on_connect", details=f"{_NO_SETUP} (send them in on_connect)"
 )
 
 

@@ -6,7 +6,7 @@ Whoever notices one reports it in one of three ways:
 
     a process with users        recorder.evidence.observe(kind, subject, text)    counted by the second
     the supervisor or master    append_observation(run, Observation(...))         observations.jsonl
-    a check                     Check(..., observations=(Observation(...),))      derived from other records
+    a check                     Assessment(..., observations=(...))               derived from other records
 """
 
 import json
@@ -15,7 +15,7 @@ import threading
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import append_text
@@ -46,6 +46,18 @@ class Observation:
     pod: str = ""
     #: What to do about it, if there is better advice than that of its kind.
     next_step: str = ""
+    #: A longer form of `text`, for the list of observations and the reason of a check.
+    details: str = ""
+
+    @classmethod
+    def from_message(
+        cls, kind: str, subject: str, message: Message, from_ns: int | None = None, to_ns: int | None = None
+    ) -> "Observation":
+        return cls(kind, subject, message.sentence, from_ns, to_ns, next_step=message.next_step, details=message.text)
+
+    @property
+    def full_text(self) -> str:
+        return self.details or self.text
 
 
 def split_tolerance(text: str) -> tuple[str, str | None]:
@@ -56,10 +68,11 @@ def split_tolerance(text: str) -> tuple[str, str | None]:
 
 def append_observation(run: RunDirectory, observation: Observation) -> None:
     """Add a line to observations.jsonl. Any thread may call it."""
-    values = asdict(observation) | {"subject": redact(observation.subject), "text": redact(observation.text)}
+    values = asdict(observation) | {"subject": redact(observation.subject), "text": redact(observation.full_text)}
+    del values["details"]
     if pod := values.pop("pod"):
         values["pod"] = redact(pod)
-    if next_step := values.pop("next_step") or Advised.of(observation.text).next_step:
+    if next_step := values.pop("next_step"):
         values["next_step"] = redact(next_step)
     with _writing:
         append_text(run.file(OBSERVATIONS_FORMAT.files), json.dumps(OBSERVATIONS_FORMAT.stamp(values)) + "\n")
@@ -87,4 +100,7 @@ def _parse(line: bytes) -> Observation | None:
     has_times = all(one is None or (type(one) is int and abs(one) < 2**63) for one in (from_ns, to_ns))
     if not (has_texts and has_times and type(count) is int):
         return None
-    return Observation(kind, redact(subject), redact(text), from_ns, to_ns, count, pod, redact(next_step))
+    text, next_step = redact(text), redact(next_step)
+    sentence = Message.from_record(text, next_step).sentence
+    details = "" if sentence == text else text
+    return Observation(kind, redact(subject), sentence, from_ns, to_ns, count, pod, next_step, details)

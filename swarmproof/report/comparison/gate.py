@@ -145,7 +145,8 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
     limited = {change.operation for change in changes if change.metric == "fail_ratio" and change.above}
     outcomes = []
     for change in changes:
-        found, why = _judge(change, base, run), _why_unproven(run) or why_merged(change.operation)
+        found, merged = _judge(change, base, run), why_merged(change.operation)
+        why = _why_unproven(run) or (merged.text if merged else "")
         if found.outcome == KEPT and not why:
             why = _why_flattered(change, base, run, is_limited=bool(limited & {None, change.operation}))
         if why and found.outcome != FAILED:
@@ -201,8 +202,8 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
     names = [None if operation is None else find_operation(store.operations(), operation) for store in stores]
     if change.operation is not None and None in names:
         for store in stores:
-            if why := why_ambiguous(store.operations(), change.operation):
-                raise GateError(f"{change.text!r}: {why}")
+            if problem := why_ambiguous(store.operations(), change.operation):
+                raise GateError(f"{change.text!r}: {problem.text}")
         if names == [None, None]:
             metrics = {info.name for store in stores for info in store.metrics.all()}
             known = ", ".join(sorted({*base.latency.operations(), *run.latency.operations(), *metrics})) or "none"
@@ -239,8 +240,8 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
     for which, store in zip(("base", "run"), stores, strict=True):
         if (info := find_metric(store, wanted)) is None:
             return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} has no such metric")
-        if why := why_unusable(store, wanted, info, change.metric):
-            raise GateError(f"{change.text!r}: {why}")
+        if problem := why_unusable(store, wanted, info, change.metric):
+            raise GateError(f"{change.text!r}: {problem.text}")
         if store.metrics.has_dropped(info):
             return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} had too many metrics, and dropped values")
         values, span = info.values(), store.span()

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.observations import Observation
@@ -295,11 +295,11 @@ class ServiceWatch:
             count = f"{found.failed} of {found.attempts} connections failed"
             if found.has_last_failed:
                 text = f"the external target {target.name} could not be reached: {found.error}; {count}"
-                self._failures.append(Observation(FAILED_HARNESS, target.name, Advised(text, advice)))
+                self._failures.append(Observation.from_message(FAILED_HARNESS, target.name, Message(text, advice)))
             elif found.asked and not found.answered:
                 cause = found.why_unanswered or found.error or "it stayed silent"
                 text = f"the external target {target.name} answered none of its requests ({found.asked}): {cause}"
-                self._failures.append(Observation(FAILED_HARNESS, target.name, Advised(text, advice)))
+                self._failures.append(Observation.from_message(FAILED_HARNESS, target.name, Message(text, advice)))
             elif found.failed:
                 self._not_checked.append(f"an outage of the external target {target.name}: {count} ({found.error})")
 

@@ -4,9 +4,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, ClassVar, Final
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.counterexamples.losses import OVERWRITTEN
-from swarmproof.judge.data.loss_checks import with_durability
+from swarmproof.judge.data.loss_checks import add_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
 from swarmproof.judge.foreign.models import (
@@ -14,9 +15,9 @@ from swarmproof.judge.foreign.models import (
     initial_number,
     values_read,
 )
-from swarmproof.judge.models.answers import Answers, as_said, judged_apart, rounding
+from swarmproof.judge.models.answers import Assessor, as_said, assess_each_key, rounding
 from swarmproof.judge.transactions.contention import with_contention
-from swarmproof.judge.verdict import Check, plural
+from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.workloads.bank import losses as lost_transfers
 
@@ -28,11 +29,11 @@ CLAIMS: Final = (NO_DEBTS, CONSTANT_TOTAL)
 WRONG_TOTAL: Final = "wrong total"
 
 
-def check(
+def assess(
     events: Sequence[Event], claimed: str = NO_DEBTS, total: float | None = None, *, start_ns: int | None = None
-) -> Check:
+) -> Assessment:
     """`total`: what all accounts hold together; by default what the first read gives. Errors: HistoryError."""
-    answers = Answers("bank", events, ("transfer", "read"), start_ns)
+    assessor = Assessor("bank", events, ("transfer", "read"), start_ns)
     reads = [event for event in events if event.what == "read" and event.status == OK and event.told]
     reads.sort(key=lambda event: event.call_ns)
     first: tuple[Event, ...] = ()
@@ -42,9 +43,9 @@ def check(
         held = sum(read.value.values())
         if total is None:
             total, first = held, (read,)
-        where = f"the read {answers.at(read.call_ns)}"
+        where = f"the read {assessor.at(read.call_ns)}"
         if abs(held - total) > rounding([*read.value.values(), total], len(events)):
-            return answers.wrong(
+            return assessor.violation(
                 WRONG_TOTAL, f"in {where} the accounts sum to {as_said(held)}, not {as_said(total)}", *first, read
             )
         lowest = min(read.value, key=read.value.__getitem__, default=None)
@@ -52,12 +53,12 @@ def check(
             sentence = (
                 f"in {where} account {lowest} holds {read.value[lowest]}; if allowed, use --claims '{CONSTANT_TOTAL}'"
             )
-            return answers.wrong("negative balance", sentence, read)
+            return assessor.violation("negative balance", sentence, read)
     if not reads:
-        return answers.undecided("the accounts were never read")
+        return assessor.unknown("the accounts were never read")
     during = sum(not read.final for read in reads)
     final = " and at the end" if during < len(reads) else ""
-    return answers.right(f"in {plural(during, 'read')}{final} the accounts sum to {as_said(total or 0)}")
+    return assessor.passed(f"in {plural(during, 'read')}{final} the accounts sum to {as_said(total or 0)}")
 
 
 def _accesses(event: Event) -> list[tuple[str, bool]]:
@@ -78,11 +79,11 @@ class BankChecker(Checker):
         )
     }
 
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
         claimed = asked.claims if asked.claims in CLAIMS else NO_DEBTS
-        own = judged_apart(events, partial(check, claimed=claimed, total=asked.initial, start_ns=asked.start_ns))
+        own = assess_each_key(events, partial(assess, claimed=claimed, total=asked.initial, start_ns=asked.start_ns))
         own = with_contention(own, events, _accesses, is_required=asked.requires_overlap) if asked.timed else own
-        return with_durability(own, partial(lost_transfers.losses, start_ns=asked.start_ns), events, asked)
+        return add_durability(own, partial(lost_transfers.losses, start_ns=asked.start_ns), events, asked)
 
     def resembles(self, events: Sequence[Event]) -> bool:
         only_reads = all(event.what in ("read", "get") for event in events) and not has_steps(events)

@@ -11,23 +11,26 @@ from functools import partial
 from itertools import accumulate
 from typing import Any
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked
-from swarmproof.judge.data.loss_checks import SessionlessChecker, check_totals
+from swarmproof.judge.data.loss_checks import SessionlessChecker, assess_totals
 from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
 from swarmproof.judge.foreign.models import (
     initial_number,
 )
-from swarmproof.judge.models.answers import Answers, as_said, by_key, rounding, with_keys
-from swarmproof.judge.verdict import Check, grouped, plural
+from swarmproof.judge.models.answers import Assessor, as_said, by_key, rounding, with_keys
+from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.counter.exact_sums import doubtful_reads
 
 
-def check(events: Sequence[Event], initial: float = 0, *, monotonic: bool = True, start_ns: int | None = None) -> Check:
+def assess(
+    events: Sequence[Event], initial: float = 0, *, monotonic: bool = True, start_ns: int | None = None
+) -> Assessment:
     """`monotonic`: what one read counted, later ones must count. Errors: HistoryError for what is no number."""
-    answers = Answers("counter", events, ("add", "read"), start_ns)
+    assessor = Assessor("counter", events, ("add", "read"), start_ns)
     adds = [event for event in events if event.what == "add" and event.status != FAIL]
     reads = [event for event in events if event.what == "read" and event.status == OK and event.told]
     for event in (*adds, *reads):
@@ -46,23 +49,23 @@ def check(events: Sequence[Event], initial: float = 0, *, monotonic: bool = True
                 highest, risen = ended[number], proven
             number += 1
         if monotonic and highest is not None and read.value < risen + falls(end_ns(read)) - slack:
-            sentence = f"the read {answers.at(read.call_ns)} returned {read.value} after {highest.value} was read"
-            return answers.wrong("stale read", sentence, highest, read)
+            sentence = f"the read {assessor.at(read.call_ns)} returned {read.value} after {highest.value} was read"
+            return assessor.violation("stale read", sentence, highest, read)
         least = initial + sure_rises(read.call_ns) + falls(end_ns(read))
         most = initial + rises(end_ns(read)) + sure_falls(read.call_ns)
         if not least - slack <= read.value <= most + slack:
             one = least == most
             wanted = f"it must be {as_said(least)}" if one else f"it must be from {as_said(least)} to {as_said(most)}"
-            return answers.wrong(
-                "wrong sum", f"the read {answers.at(read.call_ns)} returned {read.value}; {wanted}", read
+            return assessor.violation(
+                "wrong sum", f"the read {assessor.at(read.call_ns)} returned {read.value}; {wanted}", read
             )
     if not reads:
-        return answers.undecided("the counter was never read")
+        return assessor.unknown("the counter was never read")
     undecided = 0
     for read, is_impossible in doubtful_reads(adds, reads, initial, slack):
         if is_impossible:
-            sentence = f"the read {answers.at(read.call_ns)} returned {read.value}; no choice of the adds has that sum"
-            return answers.wrong("wrong sum", sentence, read)
+            sentence = f"the read {assessor.at(read.call_ns)} returned {read.value}; no choice of the adds has that sum"
+            return assessor.violation("wrong sum", sentence, read)
         undecided += 1
     returned = f"{plural(len(reads), 'read')} of {plural(len(adds), 'add')} returned"
     left_out = []
@@ -70,7 +73,9 @@ def check(events: Sequence[Event], initial: float = 0, *, monotonic: bool = True
         left_out.append("whether the reads agree on which unanswered adds took effect")
     if undecided:
         left_out.append(f"the exact sum of {plural(undecided, 'read')} (too many concurrent or unanswered adds)")
-    return answers.right(f"{returned} {'a value in the possible range' if undecided else 'a possible sum'}", *left_out)
+    return assessor.passed(
+        f"{returned} {'a value in the possible range' if undecided else 'a possible sum'}", *left_out
+    )
 
 
 def losses(events: Sequence[Event], initial: float = 0, *, is_foreign: bool = False) -> Losses:
@@ -134,11 +139,11 @@ def _sums(adds: Iterable[Event], sign: int, *, ended: bool = False) -> Callable[
 
 
 class CounterChecker(SessionlessChecker):
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
         initial = asked.initial or 0
-        own = partial(check, initial=initial, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
+        own = partial(assess, initial=initial, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
         search = partial(losses, initial=initial, is_foreign=asked.is_foreign)
-        return [check_totals(own, search, with_keys(events), asked)]
+        return [assess_totals(own, search, with_keys(events), asked)]
 
     def resembles(self, events: Sequence[Event]) -> bool:
         return any(event.what == "add" for event in events)

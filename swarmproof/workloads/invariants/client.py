@@ -17,7 +17,7 @@ from urllib.parse import unquote, urlsplit
 
 import requests
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
@@ -38,7 +38,7 @@ _REQUESTS_KEPT: Final = 20
 class _Use:
     """What a function has done with one error page."""
 
-    description: str
+    description: Message
     status: int
     #: The attributes by which a function can tell that this is not the page that it asked for.
     signs: frozenset[str]
@@ -172,10 +172,10 @@ class InvariantClient(ReadClient):
             if response.status_code == 200 and not response.history:
                 self.pages.add(redact(urlsplit(response.url).path))
 
-    def doubt(self, *, has_held: bool) -> str:
-        """Return why the function's result cannot be trusted, or ""."""
+    def doubt(self, *, has_held: bool) -> Message | None:
+        """Return why the function's result cannot be trusted, or None."""
         spoiling = next((use for use in self._uses if use.spoils(has_held=has_held)), None)
-        return spoiling.description if spoiling else ""
+        return spoiling.description if spoiling else None
 
     def repeatable_reads(self) -> list[tuple[requests.PreparedRequest, int, bytes]]:
         return [] if self._has_written else list(self._reads.values())
@@ -201,7 +201,7 @@ def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | Non
     label = redact(f"{sent.method} {urlsplit(asked).path}")
     if status >= 400 or response.is_redirect:
         remedy = "log in with login=, or " if status in _DENIED else ""
-        text = Advised(f"{label} returned {status}", f"{remedy}assert status_code == {status} if that is expected")
+        text = Message(f"{label} returned {status}", f"{remedy}assert status_code == {status} if that is expected")
         if response.is_redirect:
             return _Use(text, status, _STATUS | _ROUTE | {"headers"}, is_barrier=False)
         return _Use(text, status, _STATUS, is_barrier=status in _DENIED)
@@ -212,7 +212,7 @@ def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | Non
     if not is_read and _has_taken_effect(response, path):
         return None
     path = redact(path)
-    text = Advised(f"{label} was redirected to {path}", f'if that is expected, add redirects=["{path}"] to @invariant')
+    text = Message(f"{label} was redirected to {path}", f'if that is expected, add redirects=["{path}"] to @invariant')
     # The status of such a page is 200, so a function that merely checks `ok` has relied on it.
     return _Use(text, status, _ROUTE, is_barrier=True, is_read=True)
 
@@ -223,8 +223,8 @@ def _refused_login(response: requests.Response) -> _Use | None:
     if status < 400 or status == 409 or response.history:
         return None
     text = f"its login got {status} from {redact(urlsplit(response.url).path)}"
-    text = Advised(text, f"check the credentials, or assert status_code == {status} there")
-    return _Use(text, status, _STATUS, is_barrier=True, is_read=True)
+    step = f"check the credentials, or assert status_code == {status} there"
+    return _Use(Message(text, step), status, _STATUS, is_barrier=True, is_read=True)
 
 
 def _has_taken_effect(response: requests.Response, path: str) -> bool:

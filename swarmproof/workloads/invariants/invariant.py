@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple, TypeVar, overload
 
 import gevent
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
@@ -31,7 +31,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
     RECOVERY_S,
     ReadError,
     check_user_class,
-    describe,
+    problem_of,
     time_limit,
 )
 from swarmproof.workloads.ledger.readers.reading import DRAIN_S, LedgerFinalReader
@@ -180,7 +180,8 @@ def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
 
     With HELD, a message says why other instances of the application could not be checked.
     """
-    return _Evaluation(one, environment).run()
+    outcome, message = _Evaluation(one, environment).run()
+    return outcome, message.text
 
 
 def _repetitions(budget_s: float = _REPEATS_S) -> Iterator[int]:
@@ -199,7 +200,7 @@ class _Evaluation:
         self.client.retry_until = time.monotonic() + min(RECOVERY_S, declared.timeout_s / 2)
         self._fingerprints: dict[str, str] = {}
 
-    def run(self) -> tuple[str, str]:
+    def run(self) -> tuple[str, Message]:
         with self.client as first:
             outcome, message = self._outcome(first)
             reads = first.repeatable_reads()
@@ -207,17 +208,19 @@ class _Evaluation:
                 return outcome, message
             state = ScriptState(self._declared.function)
             if state.may_write or state.fingerprints != self._fingerprints:
-                return HELD, "its responses vary, and it is not repeated because it may have side effects"
+                return HELD, Message("its responses vary, and it is not repeated because it may have side effects")
             for number in _repetitions():
                 if number > _REPEATS // 2:  # or a balancer that takes turns could give every run the same instance
                     first.answers_alike(*reads[0])
                 with self._new_client() as client:
                     outcome, message = self._outcome(client)
                 if outcome == UNDECIDED and (client.error or not client.has_begun):
-                    return HELD, f"when it was repeated, {message}"  # such as a rate limit
+                    return HELD, Message(f"when it was repeated, {message.text}")  # such as a rate limit
                 if outcome != HELD:
-                    return outcome, f"{message} (in run {number + 1} on new connections; do the instances differ?)"
-        return HELD, ""
+                    return outcome, Message(
+                        f"{message.text} (in run {number + 1} on new connections; do the instances differ?)"
+                    )
+        return HELD, Message("")
 
     def _are_answered_alike(self, reads: Sequence[Any]) -> bool:
         with contextlib.suppress(ReadError), self._time_limit():
@@ -226,21 +229,23 @@ class _Evaluation:
             )
         return False
 
-    def _outcome(self, client: InvariantClient) -> tuple[str, str]:
+    def _outcome(self, client: InvariantClient) -> tuple[str, Message]:
         try:
             result = self._call(client)
         except Exception as error:
             outcome = VIOLATED if client.has_begun and isinstance(error, AssertionError) else UNDECIDED
-            message = describe(error)
+            message = problem_of(error)
         else:
             if result is None and not __debug__:
-                return UNDECIDED, "Python runs with -O, which removes assertions"
+                return UNDECIDED, Message("Python runs with -O, which removes assertions")
             if result is not None and type(result).__name__ not in ("bool", "bool_"):  # numpy has its own
-                return UNDECIDED, Advised(
+                return UNDECIDED, Message(
                     f"it returned a value of type {type(result).__name__}", "assert, or return a bool"
                 )
-            outcome, message = (HELD, "") if result is None or result else (VIOLATED, "it returned False")
-        doubt = describe(client.error) if client.error else client.doubt(has_held=outcome == HELD)
+            outcome, message = (
+                (HELD, Message("")) if result is None or result else (VIOLATED, Message("it returned False"))
+            )
+        doubt = problem_of(client.error) if client.error else client.doubt(has_held=outcome == HELD)
         return (UNDECIDED, doubt) if doubt else (outcome, message)
 
     def _call(self, client: InvariantClient) -> Any:
@@ -260,7 +265,7 @@ class _Evaluation:
 
     def _time_limit(self) -> contextlib.AbstractContextManager[None]:
         deadline = time.monotonic() + self._declared.timeout_s
-        overdue = Advised(f"it did not finish within {self._declared.timeout_s:g} s", "see timeout=")
+        overdue = f"it did not finish within {self._declared.timeout_s:g} s; see timeout="
         return time_limit(lambda: overdue if time.monotonic() > deadline else "")
 
 
@@ -310,19 +315,19 @@ class InvariantFinalReader(FinalReader):
             outcome, message = evaluation.run()
         hidden = _unshared(stale, declared)
         if hidden or files:
-            outcome, message = BLIND, _listed([*hidden, *files])
+            outcome, message = BLIND, Message(_listed([*hidden, *files]))
         elif (
             has_lost_workers
             and outcome != UNDECIDED
             and (used := _unshared(_WORKER_STATE.variables_of(name), declared))
         ):
-            result = "it held" if outcome == HELD else f"it failed ({message})"
-            outcome, message = UNDECIDED, f"{result}, but a lost worker may have changed {_listed(used)}"
+            result = "it held" if outcome == HELD else f"it failed ({message.text})"
+            outcome, message = UNDECIDED, Message(f"{result}, but a lost worker may have changed {_listed(used)}")
         return InvariantOutcome(
             name=name,
             outcome=outcome,
-            message=str(message),
-            next_step=Advised.of(message).next_step,
+            message=message.text,
+            next_step=message.next_step,
             pages=sorted(evaluation.client.pages) if evaluation.client.repeatable_reads() else [],
             redirects=list(declared.redirects),
             variables=list(map(redact, hidden)),

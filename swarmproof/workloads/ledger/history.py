@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.features import FEATURES
+from swarmproof.core.message import Message
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import EventStream, Ints
 from swarmproof.records.histories.block_traces import BlockTrace
@@ -68,15 +68,21 @@ class ReadProblem(Enum):
     #: Absence from its result proves nothing (`Reading.doubt`).
     DOUBTFUL = auto()
 
-    def describe(self, detail: str, subject: str = "the reader") -> str:
-        return {
-            ReadProblem.PROOF_FAILED: prefixed(f"{subject} was not proved: ", detail or "the proof did not finish"),
-            ReadProblem.NOT_PROVED: f"{subject} was not proved on an acknowledged write",
-            ReadProblem.NOT_READ: "there was no final read",
-            ReadProblem.READ_FAILED: prefixed("the final read failed: ", detail or "it did not finish"),
-            ReadProblem.INCOMPLETE: "the record of the final read is incomplete",
-            ReadProblem.DOUBTFUL: detail,
-        }[self]
+    def describe(self, detail: Message | None = None, subject: str = "the reader") -> Message:
+        """`detail` is what the reader reported."""
+        match self:
+            case ReadProblem.PROOF_FAILED:
+                return (detail or Message("the proof did not finish")).with_prefix(f"{subject} was not proved: ")
+            case ReadProblem.NOT_PROVED:
+                return Message(f"{subject} was not proved on an acknowledged write")
+            case ReadProblem.NOT_READ:
+                return Message("there was no final read")
+            case ReadProblem.READ_FAILED:
+                return (detail or Message("it did not finish")).with_prefix("the final read failed: ")
+            case ReadProblem.INCOMPLETE:
+                return Message("the record of the final read is incomplete")
+            case ReadProblem.DOUBTFUL:
+                return detail or Message("the final read is in doubt")
 
 
 class Step(NamedTuple):
@@ -213,7 +219,7 @@ class Narrowed:
     """What the ledger of a `Resource` still needs after it was narrowed to what can be judged."""
 
     #: By what was left out and why, the paths of the objects.
-    skipped: dict[tuple[str, str], set[str]] = field(default_factory=lambda: defaultdict(set))
+    skipped: dict[tuple[str, Message], set[str]] = field(default_factory=lambda: defaultdict(set))
     foreign_edits: int = 0
     #: The fields that a PUT has omitted. The final read records them, since it may show that they were kept.
     omitted_fields: set[str] = field(default_factory=set)
@@ -227,8 +233,8 @@ class LedgerHistory:
     within_s: float | None = None
     follows: str | None = None
     read: FinalRead | None = None
-    #: `read_problem` as a sentence.
-    problem: str = ""
+    #: `read_problem` in words.
+    problem: Message | None = None
     #: The changes, the deletions and what was passed to `saw`.
     steps: Steps = field(default_factory=Steps)
     reads_may_be_stale: bool = False
@@ -237,14 +243,14 @@ class LedgerHistory:
     resource: Narrowed | None = None
     read_problem: ReadProblem | None = None
     #: What the reader reported about it.
-    problem_detail: str = ""
+    problem_detail: Message | None = None
     #: The advice that the reader's reports end with.
     next_steps: list[str] = field(default_factory=list)
 
     def set_problem(self, problem: ReadProblem, detail: str | None = None) -> None:
         text = str(detail or "")
         next_step = next(filter(text.endswith, self.next_steps), "")
-        self.read_problem, self.problem_detail = problem, Advised.of(text, next_step)
+        self.read_problem, self.problem_detail = problem, Message.from_record(text, next_step) if text else None
         self.problem = problem.describe(self.problem_detail)
 
 

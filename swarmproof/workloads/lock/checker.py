@@ -16,42 +16,44 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.data.loss_counts import end_ns
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
-from swarmproof.judge.models.answers import Answers, Sum, by_key, judged_apart
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, plural
+from swarmproof.judge.models.answers import Assessor, Sum, assess_each_key, by_key
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
-from swarmproof.workloads.lock.refusals import Grant, check_refusals, is_refusal
+from swarmproof.workloads.lock.refusals import Grant, assess_refusals, is_refusal
 
 _OPERATIONS: Final = ("acquire", "release", "write", "read")
 
 
-def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
+def assess(events: Sequence[Event], *, start_ns: int | None = None) -> Assessment:
     """Errors: HistoryError for a token that is no whole number, or a lease that is no time."""
-    answers = Answers("lock", events, _OPERATIONS, start_ns)
+    assessor = Assessor("lock", events, _OPERATIONS, start_ns)
     grants = _grants(events)
     if not grants:
-        return answers.undecided("no client acquired the lock")
+        return assessor.unknown("no client acquired the lock")
     tokens = [grant.event for grant in grants]
     is_fenced = any(event.value is not None for event in tokens)
     writes = [event for event in events if event.what == "write" and event.status == OK]
-    if wrong := (is_fenced and _wrong_token(answers, tokens, writes)) or _held_twice(answers, grants, events):
+    if wrong := (is_fenced and _wrong_token(assessor, tokens, writes)) or _held_twice(assessor, grants, events):
         return wrong
     if is_fenced and not writes:
-        return answers.undecided("no write with a token was accepted, so fencing was not tested")
+        return assessor.unknown("no write with a token was accepted, so fencing was not tested")
     if not (contended := _contended(grants, events)):
-        return answers.undecided("no client asked for the lock while another held it, so exclusion was not tested")
+        return assessor.unknown("no client asked for the lock while another held it, so exclusion was not tested")
     if not is_fenced:
         counts = f"{plural(len(grants), 'time')}, with {plural(contended, 'contended acquire')}"
-        return answers.right(f"it had one holder at a time, {counts}")
+        return assessor.passed(f"it had one holder at a time, {counts}")
     reason = f"{plural(len(grants), 'token')} increased, and {plural(len(writes), 'write')} respected them"
     if any(_overlaps(grants, events)):
-        return answers.right(reason, "whether two clients held a lock at once (its lease is not known)")
-    return answers.right(reason)
+        return assessor.passed(reason, "whether two clients held a lock at once (its lease is not known)")
+    return assessor.passed(reason)
 
 
 def _grants(events: Sequence[Event]) -> list[Grant]:
@@ -83,12 +85,12 @@ def _with_known_lease(grants: Iterable[Grant]) -> list[Grant]:
     return [grant for grant in grants if grant.is_lease_known]
 
 
-def _held_twice(answers: Answers, grants: Iterable[Grant], events: Sequence[Event]) -> Check | None:
+def _held_twice(assessor: Assessor, grants: Iterable[Grant], events: Sequence[Event]) -> Assessment | None:
     for holder, until_ns, grant in _overlaps(_with_known_lease(grants), events):
         begin_ns = grant.return_ns or 0
-        until = "had not released it" if until_ns == LARGEST else f"held it until {answers.at(until_ns)[3:]}"
-        sentence = f"client {grant.client} got the lock {answers.at(begin_ns)} while client {holder.client} {until}"
-        return answers.wrong("held twice", sentence, holder, grant)
+        until = "had not released it" if until_ns == LARGEST else f"held it until {assessor.at(until_ns)[3:]}"
+        sentence = f"client {grant.client} got the lock {assessor.at(begin_ns)} while client {holder.client} {until}"
+        return assessor.violation("held twice", sentence, holder, grant)
     return None
 
 
@@ -131,21 +133,23 @@ def _overlaps(grants: Iterable[Grant], events: Sequence[Event]) -> Iterator[tupl
             until_ns, holder = ends_ns, grant
 
 
-def _wrong_token(answers: Answers, grants: Sequence[Event], writes: Sequence[Event]) -> Check | None:
+def _wrong_token(assessor: Assessor, grants: Sequence[Event], writes: Sequence[Event]) -> Assessment | None:
     first: dict[Any, Event] = {}
     for event in (*grants, *writes):
         if type(event.value) is not int:
             raise HistoryError(f"a fencing token must be an integer, not {event.value!r}")
     for event in grants:
         if event.value in first:
-            return answers.wrong("token twice", f"token {event.value} was granted twice", first[event.value], event)
+            return assessor.violation(
+                "token twice", f"token {event.value} was granted twice", first[event.value], event
+            )
         first[event.value] = event
     if pair := _older_after_newer(grants):
         sentence = f"token {pair[1].value} was granted after token {pair[0].value}"
-        return answers.wrong("tokens fall", sentence, *pair)
+        return assessor.violation("tokens fall", sentence, *pair)
     if pair := _older_after_newer(writes):
         sentence = f"a write with token {pair[1].value} was accepted after one with token {pair[0].value}"
-        return answers.wrong("old token accepted", sentence, *pair)
+        return assessor.violation("old token accepted", sentence, *pair)
     return None
 
 
@@ -164,21 +168,21 @@ def _older_after_newer(events: Sequence[Event]) -> tuple[Event, Event] | None:
     return None
 
 
-def _with_refusals_and_overlaps(found: Check, events: Sequence[Event], asked: Asked) -> Check:
+def _with_refusals_and_overlaps(found: Assessment, events: Sequence[Event], asked: Asked) -> Assessment:
     """Add what counts for all locks: one that passed does not make up for a doubt about another."""
 
-    def of_lock(own: Sequence[Event]) -> Check:
-        return check_refusals(Answers("lock", own, _OPERATIONS, asked.start_ns), _grants(own), own)
+    def of_lock(own: Sequence[Event]) -> Assessment:
+        return assess_refusals(Assessor("lock", own, _OPERATIONS, asked.start_ns), _grants(own), own)
 
-    refusals = judged_apart(events, of_lock)
+    refusals = assess_each_key(events, of_lock)
     if refusals.verdict == INVALID:
         return refusals
     if count := sum(len(list(_overlaps(_grants(own), own))) for own in by_key(events).values()):
-        reason = Advised(
+        reason = Message(
             f"a lock was granted {plural(count, 'time')} before its holder had released it, and its lease is not known",
             "set lease_s, to math.inf if the lock never expires",
         )
-        return Check(found.name, UNKNOWN, reason, {"overlapping_holds": count})
+        return Assessment(found.name, [Finding.from_message(found.name, UNKNOWN, reason)], {"overlapping_holds": count})
     if refusals.verdict != VALID:
         return refusals
     return replace(found, not_checked=found.not_checked + refusals.not_checked)
@@ -187,11 +191,11 @@ def _with_refusals_and_overlaps(found: Check, events: Sequence[Event], asked: As
 class LockChecker(Checker):
     signs = ("acquire", "release")
 
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        found = judged_apart(events, partial(check, start_ns=asked.start_ns), one_is_enough=True)
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+        found = assess_each_key(events, partial(assess, start_ns=asked.start_ns), one_is_enough=True)
         if found.verdict == INVALID:
             reason, evidence = in_all(events)
-            return [replace(found, reason=reason or found.reason, evidence=evidence)]
+            return [replace(found.reworded(reason) if reason else found, evidence=evidence)]
         # Other tools record failures that say nothing about the lock, and cannot declare a lease.
         return [found if asked.is_foreign else _with_refusals_and_overlaps(found, events, asked)]
 

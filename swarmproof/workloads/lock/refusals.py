@@ -10,11 +10,12 @@ from collections.abc import Sequence
 from itertools import accumulate
 from typing import Any, Final, NamedTuple
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.foreign.error_names import TAKEN, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.judge.models.answers import Answers
-from swarmproof.judge.verdict import Check, plural
+from swarmproof.judge.models.answers import Assessor
+from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 
 #: A lock without a known holder may stay taken for two leases and this long before the result is in doubt.
@@ -43,10 +44,10 @@ def is_refusal(acquire: Event) -> bool:
     return acquire.status == OK and acquire.value is False
 
 
-def check_refusals(answers: Answers, grants: Sequence[Grant], events: Sequence[Event]) -> Check:
+def assess_refusals(assessor: Assessor, grants: Sequence[Grant], events: Sequence[Event]) -> Assessment:
     """Return the check of one lock's refusals."""
     if not grants:
-        return answers.right("the lock was never granted")
+        return assessor.passed("the lock was never granted")
     busy, doubts_ns, releases = _uses(grants, events)
     # Before the first grant, somebody outside the history may have held the lock.
     first_ns = min(end_ns(grant.event) for grant in grants)
@@ -59,23 +60,23 @@ def check_refusals(answers: Answers, grants: Sequence[Grant], events: Sequence[E
         if one.call_ns > granted_ns[bisect_right(granted_ns, one.call_ns) - 1] + lease_ns:
             release = max((other for other in releases if end_ns(other) < one.call_ns), key=end_ns)
             sentence = (
-                f"client {one.client} was refused the lock {answers.at(one.call_ns)}, although client "
-                f"{release.client} had released it {answers.at(end_ns(release))} and no other client held or wanted it"
+                f"client {one.client} was refused the lock {assessor.at(one.call_ns)}, although client "
+                f"{release.client} had released it {assessor.at(end_ns(release))} and no other client held or wanted it"
             )
-            return answers.wrong("refused while free", sentence, release, one)
+            return assessor.violation("refused while free", sentence, release, one)
     if free:
-        return answers.undecided(
+        return assessor.unknown(
             f"the lock was refused {plural(len(free), 'time')} after its release, but before its lease had ended"
         )
     # These include refusals that overlap each other, as all do among many clients.
     since_ns = max([*doubts_ns, *(until_ns for _, until_ns in busy)])
     last = sorted(one.call_ns for one in events if one.call_ns > since_ns and _says_taken(one))
     if last and last[-1] - last[0] > 2 * lease_ns + _GRACE_NS:
-        return answers.undecided(
+        return assessor.unknown(
             f"the lock was refused {plural(len(last), 'time')} and never granted again, although no client is known "
-            f"to have held it; the first refusal was {answers.at(last[0])}"
+            f"to have held it; the first refusal was {assessor.at(last[0])}"
         )
-    return answers.right("no refusal is known to be wrong", *([_UNJUDGED] if refused else []))
+    return assessor.passed("no refusal is known to be wrong", *([_UNJUDGED] if refused else []))
 
 
 def _uses(grants: Sequence[Grant], events: Sequence[Event]) -> tuple[list[tuple[int, int]], list[int], list[Event]]:

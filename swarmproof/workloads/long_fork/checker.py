@@ -11,24 +11,25 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
-from swarmproof.judge.data.loss_checks import with_durability
+from swarmproof.judge.data.loss_checks import add_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_steps,
     steps_in,
     with_whole_steps,
 )
-from swarmproof.judge.models.answers import Answers, judged_apart
+from swarmproof.judge.models.answers import Assessor, assess_each_key
 from swarmproof.judge.transactions.contention import with_contention
-from swarmproof.judge.verdict import Check, plural
+from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.registers import losses as lost_registers
 
 
-def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
+def assess(events: Sequence[Event], *, start_ns: int | None = None) -> Assessment:
     """Errors: HistoryError for a read that is no list of steps."""
-    answers = Answers("long fork", events, ("write", "read", "txn"), start_ns)
+    assessor = Assessor("long fork", events, ("write", "read", "txn"), start_ns)
     #: By group of keys: each state that was seen, and who saw it first.
     groups: dict[tuple[Any, ...], dict[tuple[Any, ...], Event]] = {}
     reads = 0
@@ -55,13 +56,13 @@ def check(events: Sequence[Event], *, start_ns: int | None = None) -> Check:
                     f"{_saw(one, keys, back, on)}, and {_saw(other, keys, back, on)}: "
                     "each shows a write that the other does not have yet"
                 )
-                return answers.wrong("long fork", sentence, one, other)
+                return assessor.violation("long fork", sentence, one, other)
     if unwritten := _unwritten_value(events):
         read, key, value = unwritten
-        return answers.wrong("unwritten value", f"a final read shows {key} = {value!r}, which nobody wrote", read)
+        return assessor.violation("unwritten value", f"a final read shows {key} = {value!r}, which nobody wrote", read)
     if not reads:
-        return answers.undecided("no group of keys was read")
-    return answers.right(f"{plural(reads, 'read')} saw the writes in one order")
+        return assessor.unknown("no group of keys was read")
+    return assessor.passed(f"{plural(reads, 'read')} saw the writes in one order")
 
 
 def _unwritten_value(events: Sequence[Event]) -> tuple[Event, Any, Any] | None:
@@ -98,10 +99,10 @@ def _accesses(event: Event) -> list[tuple[str, bool]]:
 
 
 class LongForkChecker(Checker):
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        own = judged_apart(events, partial(check, start_ns=asked.start_ns))
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+        own = assess_each_key(events, partial(assess, start_ns=asked.start_ns))
         own = with_contention(own, events, _accesses, is_required=asked.requires_overlap) if asked.timed else own
-        return with_durability(own, partial(lost_registers.losses, start_ns=asked.start_ns), events, asked)
+        return add_durability(own, partial(lost_registers.losses, start_ns=asked.start_ns), events, asked)
 
     def resembles(self, events: Sequence[Event]) -> bool:
         return has_steps(events)

@@ -8,19 +8,21 @@ linearizable queue is not empty while it holds a message.
 from bisect import bisect_right, insort
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from operator import attrgetter
 from typing import Any, Final
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES
-from swarmproof.judge.data.loss_checks import merged
+from swarmproof.judge.data.loss_checks import with_loss_counts
 from swarmproof.judge.data.loss_counts import Losses, end_ns
 from swarmproof.judge.foreign.error_names import EMPTY, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event, mixed
 from swarmproof.judge.foreign.independent import with_keys_unpacked
-from swarmproof.judge.models.answers import Answers, by_key, judged_apart
-from swarmproof.judge.verdict import INVALID, VALID, Check, grouped, plural
+from swarmproof.judge.models.answers import Assessor, assess_each_key, by_key
+from swarmproof.judge.verdict import INVALID, VALID, grouped, plural
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.workloads.queue import RECEIVES
 from swarmproof.workloads.sets.checker import element
@@ -28,14 +30,14 @@ from swarmproof.workloads.sets.checker import element
 SENDS: Final = ("send", "enqueue")
 
 
-def check(
+def assess(
     events: Sequence[Event], *, in_order: bool = True, linearizable: bool = False, start_ns: int | None = None
-) -> Check:
+) -> Assessment:
     """`in_order`, `linearizable`: whether the queue promises that. Lost messages are told first.
 
     Errors: HistoryError for a message that was sent twice: nobody could tell which one arrived.
     """
-    answers = Answers("queue", events, (*SENDS, *RECEIVES), start_ns)
+    assessor = Assessor("queue", events, (*SENDS, *RECEIVES), start_ns)
     sent: dict[Any, Event] = {}
     for event in events:
         if event.what in SENDS:
@@ -44,21 +46,21 @@ def check(
                 raise HistoryError(f"the message {event.value!r} was sent twice: each must be unique")
             sent[message] = event
     received: dict[Any, Event] = {}
-    disorder: Check | None = None
+    disorder: Assessment | None = None
     last: dict[tuple[Any, Any], Any] = {}  # of each consumer and producer the newest message
     # A message that such a receive took comes again, and later than in its turn.
     unanswered_ns = min((one.call_ns for one in events if one.what in RECEIVES and one.status == INFO), default=LARGEST)
     for receive, message in _received(events):
         send = sent.get(message)
-        said = f"client {receive.client} received {message!r} {answers.at(receive.call_ns)}"
+        said = f"client {receive.client} received {message!r} {assessor.at(receive.call_ns)}"
         if send is None:
             if reason := mixed(message, sent):
                 raise HistoryError(reason)
-            return answers.wrong("phantom message", f"{said}, which no client had sent", receive)
+            return assessor.violation("phantom message", f"{said}, which no client had sent", receive)
         if send.status == FAIL:
-            return answers.wrong("refused message", f"{said}, whose send had failed", send, receive)
+            return assessor.violation("refused message", f"{said}, whose send had failed", send, receive)
         if receive.return_ns is not None and send.call_ns > receive.return_ns:
-            return answers.wrong("message from the future", f"{said}, which was sent only later", receive, send)
+            return assessor.violation("message from the future", f"{said}, which was sent only later", receive, send)
         if message in received:
             continue
         received[message] = receive
@@ -71,18 +73,18 @@ def check(
         earlier = received[before]  # a drain gives several messages in order
         if _had_ended(send, sent[before]) and (earlier is receive or _had_ended(earlier, receive)):
             sentence = f"{said} after {before!r}, which client {send.client} had sent later"
-            disorder = answers.wrong("out of order", sentence, send, sent[before], earlier, receive)
-    found = _lost(answers, events)
+            disorder = assessor.violation("out of order", sentence, send, sent[before], earlier, receive)
+    found = _lost(assessor, events)
     if in_order and unanswered_ns != LARGEST:
         found.not_checked = ("the order of messages after the first receive without an answer",)
     if found.verdict == INVALID:
         return found
-    return disorder or (_with_empty_receives(found, answers, events, sent, received) if linearizable else found)
+    return disorder or (_with_empty_receives(found, assessor, events, sent, received) if linearizable else found)
 
 
 def _with_empty_receives(
-    found: Check, answers: Answers, events: Sequence[Event], sent: dict[Any, Event], received: dict[Any, Event]
-) -> Check:
+    found: Assessment, assessor: Assessor, events: Sequence[Event], sent: dict[Any, Event], received: dict[Any, Event]
+) -> Assessment:
     """Refute `found` if the queue was called empty between the send of a message and its first delivery.
 
     A receive that broke off may hold one message until the store delivers it again. Final receives wait for those.
@@ -102,10 +104,12 @@ def _with_empty_receives(
         if waiting > bisect_right(broken_ns, end_ns(receive)) and end_ns(receive) < drain_ns:
             message = messages[deliveries[-1][1]]
             sentence = (
-                f"client {receive.client} found the queue empty {answers.at(receive.call_ns)}, although {message!r} "
+                f"client {receive.client} found the queue empty {assessor.at(receive.call_ns)}, although {message!r} "
                 "had been acknowledged and was received only later"
             )
-            return answers.wrong("empty while holding a message", sentence, sent[message], receive, received[message])
+            return assessor.violation(
+                "empty while holding a message", sentence, sent[message], receive, received[message]
+            )
         is_excused |= waiting > 0
     if is_excused and found.verdict == VALID:
         found.not_checked += ("empty receives while a receive that broke off may have held the message",)
@@ -143,17 +147,16 @@ def _had_ended(one: Event, other: Event) -> bool:
     return one.return_ns is not None and one.return_ns <= other.call_ns
 
 
-def _lost(answers: Answers, events: Sequence[Event]) -> Check:
+def _lost(assessor: Assessor, events: Sequence[Event]) -> Assessment:
     acknowledged, missing, _, undecided = _missing(events)
     if undecided:
-        return answers.undecided(undecided)
+        return assessor.unknown(undecided)
     if not missing:
-        return answers.right(f"{plural(acknowledged, 'acknowledged message')} all received")
+        return assessor.passed(f"{plural(acknowledged, 'acknowledged message')} all received")
     first = min(missing, key=lambda send: send.call_ns)
     thing = "message was" if len(missing) == 1 else "messages were"
     sentence = f"{len(missing)} acknowledged {thing} never received, {element(first.value)!r} first"
-    found = answers.wrong("lost messages", sentence, first)
-    found.reason = _never_received(len(missing), acknowledged)
+    found = assessor.violation("lost messages", sentence, first).reworded(_never_received(len(missing), acknowledged))
     found.evidence = {"acknowledged_messages": acknowledged, "lost_messages": len(missing)}
     return found
 
@@ -215,18 +218,19 @@ def _found_nothing(event: Event) -> bool:
 class QueueChecker(Checker):
     signs = ("enqueue", "dequeue", "send", "receive")
 
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
         in_order, linearizable = asked.claims != NO_LOST_WRITES, asked.claims == LINEARIZABLE and asked.timed
-        own = judged_apart(
-            events, partial(check, in_order=in_order, linearizable=linearizable, start_ns=asked.start_ns)
+        own = assess_each_key(
+            events, partial(assess, in_order=in_order, linearizable=linearizable, start_ns=asked.start_ns)
         )
-        found = merged(own, losses(events).as_check(asked.start_ns))
+        found = with_loss_counts(own, losses(events).assess(asked.start_ns))
         if in_order and not linearizable:
             found.not_checked += ("receives that found the queue empty",)
         if in_order:
             found.not_checked += ("the order of messages of different producers", "exactly-once delivery")
-        if "duplicated_writes" in found.evidence:  # counted, and allowed: delivery is at least once
-            found.evidence["duplicated_writes"] = redelivered(events)
+        if found.writes.lost is not None:  # duplicates are counted, and allowed: delivery is at least once
+            found.writes = replace(found.writes, duplicated=redelivered(events))
+            found.evidence["duplicated_writes"] = found.writes.duplicated
         return [found]
 
     def normalize(self, events: Iterator[Event]) -> Iterable[Event]:

@@ -5,8 +5,9 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
-from swarmproof.judge.data.loss_checks import with_durability
+from swarmproof.judge.data.loss_checks import add_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_mixed_transactions,
@@ -15,17 +16,16 @@ from swarmproof.judge.foreign.models import (
 )
 from swarmproof.judge.transactions import check as isolation
 from swarmproof.judge.transactions.isolation import judge_registers
-from swarmproof.judge.verdict import Check
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.workloads.registers import losses as lost_registers
 
 
 class RegistersChecker(Checker):
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
         found = judge_registers(events, timed=asked.timed, initial=asked.initial, start_ns=asked.start_ns)
         search = partial(lost_registers.losses, initial=asked.initial, start_ns=asked.start_ns)
-        return with_durability(
-            isolation.check(found, asked.level, is_required=asked.requires_overlap), search, events, asked
+        return add_durability(
+            isolation.assess(found, asked.level, is_required=asked.requires_overlap), search, events, asked
         )
 
     def resembles(self, events: Sequence[Event]) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import ProblemError
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.data import redact_data
 from swarmproof.core.redaction.messages import remember_reply
@@ -105,13 +105,13 @@ def headers_of(response: Any) -> dict[str, str]:
     return {str(name).lower(): str(value) for name, value in (response.headers or {}).items()}
 
 
-class Unproved(Exception):
+class Unproved(ProblemError):
     """The application did not do what a check would rely on."""
 
     def __init__(self, what: str, reply: Exchange, next_step: str = "") -> None:
         if reply.status == 415:
             next_step = "declare the type of the body with Endpoint(..., media_type=)"
-        super().__init__(Advised(f"{what}: {reply}" if what else str(reply), next_step))
+        super().__init__(f"{what}: {reply}" if what else str(reply), next_step=next_step)
         self.reply = reply
 
 

@@ -13,15 +13,15 @@ import gevent
 import requests
 from gevent.lock import RLock
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.json_members import leaves
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, describe
+from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, problem_of
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from swarmproof.workloads.ledger.readers.reader import Reader
 from swarmproof.workloads.resources.api import Api, Exchange, Transcript, Unproved
@@ -66,7 +66,7 @@ class Auditor:
     def __init__(self, declared: Declaration, phase: FinalReadPhase, log: EventLog, proving: RLock) -> None:
         self.declared, self.phase, self.log, self.name = declared, phase, log, declared.ledger.name
         self.proof: ResourceProof | None = None
-        self.failure: str = Advised("the script created no object", "check the paths, and use self.client")
+        self.failure = Message("the script created no object", "check the paths, and use self.client")
         #: By user, the refs from which on each of its logins was used.
         self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)
         #: The first successful creates that were reported: the ref, the scope and the body.
@@ -155,7 +155,7 @@ class Auditor:
         if self.declared.example is not None:
             return self.declared.example(dict(scope))
         if not isinstance(body := with_new_tokens(self._example()[2]), dict):
-            raise BrokenReader(Advised("the script's creates have no JSON object as their body", "pass example="))
+            raise BrokenReader("the script's creates have no JSON object as their body", next_step="pass example=")
         routes = self.declared.routes
         # If the server upserts, a repeated id or name would overwrite the script's object.
         for name, value in leaves(body):
@@ -240,21 +240,21 @@ class Auditor:
                 with self.objects(self.own_login(), self.scope()) as objects:
                     proof = prove_resource(objects, declared.fields, is_repeatable=True)
             except Exception as error:  # from the script's functions
-                proof = ResourceProof(describe(error))
-        if proof.ok:
+                proof = ResourceProof(problem_of(error))
+        if proof.failure is None:
             self._accept(proof)
             return
         self.failure, self._given_login = proof.failure, None
         self.renew_scope()
         if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
-            self.failure = Advised(self.failure, "if the script's first body cannot be sent again, pass example=")
+            self.failure = Message(self.failure.text, "if the script's first body cannot be sent again, pass example=")
             self._renews_all = True
         if proof.failure_exchange and not proof.failure_status:  # no response, as during a fault
             return
-        failure = Advised.of(self.failure)
-        self.failure = Advised(failure.sentence, f"{failure.next_step or 'check the declaration'} ({declared.source})")
+        step = self.failure.next_step or "check the declaration"
+        self.failure = Message(self.failure.sentence, f"{step} ({declared.source})")
         if is_last:
-            self.phase.say(f"resource {self.name}: not proved: {self.failure}")
+            self.phase.say(f"resource {self.name}: not proved: {self.failure.text}")
             self._show(proof.failure_exchange)
             if proof.failure_exchange:
                 self.note(notes.FAILURE, **asdict(proof.failure_exchange))
@@ -266,7 +266,7 @@ class Auditor:
 
     def _accept(self, proof: ResourceProof) -> None:
         self.proof = proof
-        self.note(notes.PROOF, **asdict(proof))
+        self.note(notes.PROOF, **asdict(proof) | {"failure": ""})  # the stored format has a text there
         LedgerLog(self.log, self.name).proof(self.declared.routes.item)
         fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
         what = [f"{one}{fields}" if one == "update" else one for one in proof.operations]
@@ -284,7 +284,7 @@ class Auditor:
     def prepare(self, reader: Reader, writes: Sequence[Write]) -> None:
         """Begin a read of these writes."""
         if self.proof is None:
-            raise BrokenReader(self.failure)
+            raise BrokenReader(self.failure.sentence, next_step=self.failure.next_step)
         reader.is_proved = True
         self.close()
         created = sorted((one for one in writes if one.server_id), key=lambda one: (one.status == OK, one.at_ns))
@@ -305,7 +305,7 @@ class Auditor:
         assert self.proof is not None
         logins = self._logins_of(self.refs[key])
         if not logins and self.refs[key] in self._acknowledged and self.declared.login is None:
-            raise ReadError(Advised(f"the login that created {key} did not reach the reader", "pass login="))
+            raise ReadError(f"the login that created {key} did not reach the reader", next_step="pass login=")
         creator, errors, is_absent = next(iter(logins), None), [], False
         # A user whose creates all failed has no known login, and none of its objects is required.
         given = [self.own_login()] if self.declared.login is not None or not logins else []
@@ -317,9 +317,9 @@ class Auditor:
                 return {field.name: self.proof.value(read, field.name) for field in self.declared.fields}
             login.hide_secrets()
             if not self.proof.shows_absence(read):
-                errors.append(Advised(str(read), "log in with login=" if read.status in (401, 403) else ""))
+                errors.append(Message(str(read), "log in with login=" if read.status in (401, 403) else ""))
             elif creator and (why := self._why_blind(login, creator, key)):
-                errors.append(Advised(f"{read}, but the login may have ended, because {why}", "log in with login="))
+                errors.append(Message(f"{read}, but the login may have ended, because {why}", "log in with login="))
             elif login == creator:
                 return None
             else:
@@ -327,7 +327,7 @@ class Auditor:
         if is_absent:
             return None
         self._given_login = None
-        raise ReadError(errors[0])
+        raise ReadError(errors[0].sentence, next_step=errors[0].next_step)
 
     def _get(self, login: Login, key: str) -> Exchange:
         api = self._apis.pop(login) if login in self._apis else login.api()

@@ -8,14 +8,14 @@ from typing import ClassVar, Final
 
 from gevent.lock import RLock
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.workloads.invariants.invariant import InvariantFinalReader
-from swarmproof.workloads.ledger.readers.read_client import describe
+from swarmproof.workloads.ledger.readers.read_client import problem_of
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader
 from swarmproof.workloads.resources.auditor import Auditor
 from swarmproof.workloads.resources.declaration import RESOURCES, Declaration
@@ -80,7 +80,8 @@ class ResourceRaces(ResourceStep):
             budget = Budget(len(raced) * len(notes.RACE_KINDS))
             for auditor, race in itertools.product(raced, notes.RACE_KINDS):
                 result = _race(auditor, race, budget)
-                auditor.note(notes.RACE, **asdict(result), next_step=Advised.of(result.problem).next_step)
+                problem = result.problem or Message("")
+                auditor.note(notes.RACE, **asdict(result) | {"problem": problem.text, "next_step": problem.next_step})
             for auditor in raced:
                 find_later_copies(auditor)
         finally:
@@ -100,7 +101,7 @@ def _race(auditor: Auditor, race: str, budget: Budget) -> RaceResult:
             within_s, fields = auditor.declared.ledger.within_s, auditor.declared.fields
             return Race(race, objects, second, auditor.proof, within_s, fields=fields).run(budget.next_race())
     except Exception as error:  # from the script's functions
-        return RaceResult(race, problem=describe(error))
+        return RaceResult(race, problem=problem_of(error))
 
 
 def register(declared: Declaration) -> None:

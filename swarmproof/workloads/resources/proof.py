@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from swarmproof.core.json_members import leaves
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.workloads.resources.api import ABSENT, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.documents import MISSING, is_empty, is_object, is_token, marker, members, value_at
@@ -41,10 +42,10 @@ _NO_SUCH_METHOD: Final = (404, 405, 415, 501)
 
 @dataclass
 class ResourceProof:
-    """What was proved. If `failure` is not empty, nothing else can be relied on. All texts are redacted."""
+    """What was proved. After a `failure`, nothing else can be relied on. All texts are redacted."""
 
     #: Why the resource cannot be checked, with the server's reply; and the status of that reply, 0 if there was none.
-    failure: str = ""
+    failure: Message | None = None
     failure_status: int = 0
     failure_exchange: Transcript | None = None
     #: For a dropped field and for DELETE, the exchange that shows why.
@@ -132,7 +133,7 @@ def prove_resource(
         if objects.unanswered and is_repeatable:  # what a fault has interrupted says nothing about the application
             raise Unproved("", objects.unanswered)
     except Unproved as error:
-        result.failure, result.failure_status = error.args[0], error.reply.status
+        result.failure, result.failure_status = error.problem, error.reply.status
         result.failure_exchange = error.reply.transcript()
     result.requests = objects.api.requests
     return result

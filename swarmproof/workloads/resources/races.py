@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 import gevent
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.data import redact_data
 from swarmproof.records.histories.resource_notes import DELETE_RACE, ETAG_RACE, FIELD_RACE, MIN_PAIRS
@@ -64,7 +64,7 @@ class RaceResult:
     example: dict[str, Any] = field(default_factory=dict)
     #: Why the race does not apply; and why pairs did not count.
     why_not: str = ""
-    problem: str = ""
+    problem: Message | None = None
     #: The reads of an object that is gone although no DELETE was sent to it.
     lost: str = ""
 
@@ -129,7 +129,7 @@ class Race:
         attempt = {FIELD_RACE: self._fields, DELETE_RACE: self._delete, ETAG_RACE: self._etag}[race]
         began = time.monotonic()
         if not allowance.most_s:
-            result.problem = Advised(
+            result.problem = Message(
                 f"the races had used their {ALL_RACES_S:.0f} s", "pass races=False to some resources"
             )
             return result
@@ -139,16 +139,16 @@ class Race:
             while not result.why_not and result.pairs < PAIRS and result.tried < MAX_TRIES:
                 has_finding = bool(self._suspects or result.violations)
                 if allowance.is_spent(time.monotonic() - began, result.pairs, has_finding=has_finding):
-                    result.problem = result.problem or "its time was over"
+                    result.problem = result.problem or Message("its time was over")
                     break
                 attempt()
         except Unproved as error:
-            result.problem = str(error)
+            result.problem = Message(str(error))
             if error.reply.method == "GET" and self._proof.shows_absence(error.reply):
                 self._explain_absence(error.reply)
             elif error.reply.method == "POST" and error.reply.status in (400, 404, 409, 422):
                 remedy = "if the script has deleted its parent, name a lasting one with example= or scope="
-                result.problem = Advised(result.problem, remedy)
+                result.problem = Message(str(error), remedy)
         if result.pairs >= MIN_PAIRS:
             result.busy_pairs = 0
         result.pairs += result.busy_pairs
@@ -161,10 +161,11 @@ class Race:
         read, alive = self._objects.get(first.path), self._objects.alive
         seen = f"GET {redact(first.path)} returned {first.status}, and {self._confirm_s:g} s later"
         if self._proof.shows_object(read):
-            self._result.problem = Advised(f"{seen} the object", "if new objects appear late, pass within=")
+            self._result.problem = Message(f"{seen} the object", "if new objects appear late, pass within=")
             alive += [] if first.path in alive else [first.path]
         else:
-            self._result.problem = self._result.lost = f"{seen} {read.status or 'nothing'}"
+            self._result.lost = f"{seen} {read.status or 'nothing'}"
+            self._result.problem = Message(self._result.lost)
 
     def _why_not(self, race: str) -> str:
         proof = self._proof
@@ -229,7 +230,7 @@ class Race:
             result.why_not = "each request needs If-Match"
         elif max(a.call_ns, b.call_ns) < min(a.return_ns, b.return_ns):
             return a, b
-        result.problem = result.problem or "the requests did not overlap"
+        result.problem = result.problem or Message("the requests did not overlap")
         return None
 
     def _count(self, pair: _Pair, is_decided: bool) -> bool:
@@ -237,7 +238,7 @@ class Race:
         if is_decided:
             self._result.pairs += 1
             return True
-        self._result.problem = str(next((one for one in pair if not one.ok), pair[0]))
+        self._result.problem = Message(str(next((one for one in pair if not one.ok), pair[0])))
         is_busy = _one_won(pair, _BUSY)
         self._result.busy_pairs += is_busy
         return is_busy
@@ -313,7 +314,8 @@ class Race:
             if what := self._wrong(pair, sent, read):
                 self._report(path, pair, what)
             elif read.status != 200 and not self._proof.shows_absence(read):
-                self._result.pairs, self._result.problem = 0, f"a suspicious object could not be read again: {read}"
+                self._result.pairs = 0
+                self._result.problem = Message(f"a suspicious object could not be read again: {read}")
         self._result.pairs = max(self._result.pairs, self._result.violations)
 
     def _report(self, path: str, pair: _Pair, what: str) -> None:

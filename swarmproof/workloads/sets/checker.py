@@ -11,26 +11,26 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.listing import and_more
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked
-from swarmproof.judge.data.loss_checks import SessionlessChecker, check_totals
+from swarmproof.judge.data.loss_checks import SessionlessChecker, assess_totals
 from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, last_acknowledged
 from swarmproof.judge.foreign.events import Event, is_pair, mixed
 from swarmproof.judge.foreign.models import (
     values_read,
 )
-from swarmproof.judge.models.answers import Answers, with_keys
-from swarmproof.judge.verdict import Check, plural
+from swarmproof.judge.models.answers import Assessor, with_keys
+from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.records.storage.values import Distinct, canonical
 
 _ADD_ONCE: Final = "add each element only once, for example from self.client.new_id()"
 
 
-def check(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | None = None) -> Check:
+def assess(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | None = None) -> Assessment:
     """`monotonic`: what one read had, later ones must have. Errors: HistoryError for a read that is no list."""
-    answers = Answers("set", events, ("add", "read"), start_ns)
+    assessor = Assessor("set", events, ("add", "read"), start_ns)
     adds, known_from = _adds(events)
     reads = [event for event in events if event.what == "read" and event.status == OK and event.told]
     reads.sort(key=lambda event: event.call_ns)
@@ -43,35 +43,35 @@ def check(events: Sequence[Event], *, monotonic: bool = True, start_ns: int | No
         if not isinstance(read.value, list):
             raise HistoryError(f"a set read must return a list, not {read.value!r}")
         seen = {element(one) for one in read.value}
-        where = f"the read {answers.at(read.call_ns)}"
+        where = f"the read {assessor.at(read.call_ns)}"
         if len(seen) < len(read.value):
             if surplus := _surplus(read, times_added):
-                return answers.wrong("element twice", f"{where} has {surplus[0]!r} twice", read)
-            ambiguous = ambiguous or Advised(
-                f"{where} repeats an element that was added more than once", f"{_ADD_ONCE}"
-            )
+                return assessor.violation("element twice", f"{where} has {surplus[0]!r} twice", read)
+            ambiguous = ambiguous or f"{where} repeats an element that was added more than once"
         for name in seen - expected:
             add = adds.get(name)
             if add is None:
                 if reason := mixed(name, adds):
                     raise HistoryError(reason)
-                return answers.wrong("phantom element", f"{where} has {name!r}, which no client added", read)
+                return assessor.violation("phantom element", f"{where} has {name!r}, which no client added", read)
             if add.status == FAIL:
-                return answers.wrong("refused element", f"{where} has {name!r}, whose add had failed", add, read)
+                return assessor.violation("refused element", f"{where} has {name!r}, whose add had failed", add, read)
             if add.call_ns > end_ns(read):
-                return answers.wrong("element from the future", f"{where} has {name!r}, added only later", read, add)
+                return assessor.violation(
+                    "element from the future", f"{where} has {name!r}, added only later", read, add
+                )
             if monotonic and (name not in known_from or end_ns(read) < end_ns(known_from[name])):
                 known_from[name] = read
                 heappush(becoming, (end_ns(read), next(numbers), name))
         while becoming and becoming[0][0] < read.call_ns:
             expected.add(heappop(becoming)[2])
         if not expected <= seen:
-            return _missing(answers, known_from, expected - seen, reads[number:])
+            return _missing(assessor, known_from, expected - seen, reads[number:])
     if not reads:
-        return answers.undecided("the set was never read")
+        return assessor.unknown("the set was never read")
     if ambiguous:
-        return answers.undecided(ambiguous)
-    return answers.right(
+        return assessor.unknown(ambiguous, _ADD_ONCE)
+    return assessor.passed(
         f"{plural(len(reads), 'read')} missed no confirmed element, out of {plural(len(adds), 'element')}"
     )
 
@@ -124,15 +124,15 @@ def _adds(events: Sequence[Event]) -> tuple[dict[Any, Event], dict[Any, Event]]:
     return {element(add.value): add for add in possible}, {element(add.value): add for add in done}
 
 
-def _missing(answers: Answers, known_from: dict[Any, Event], gone: set[Any], reads: list[Event]) -> Check:
+def _missing(assessor: Assessor, known_from: dict[Any, Event], gone: set[Any], reads: list[Event]) -> Assessment:
     """`reads`: the one that lacks these elements, and all later ones."""
     read, *others = reads
     name = min(gone, key=lambda one: end_ns(known_from[one]))
     later = any(name in map(element, other.value) for other in others if isinstance(other.value, list))
     more = and_more(len(gone) - 1, before=", ")
     fate = "a later read has it" if later else "no later read has it"
-    sentence = f"{name!r} was confirmed before the read {answers.at(read.call_ns)} and is not in it{more}; {fate}"
-    return answers.wrong("stale read" if later else "lost element", sentence, known_from[name], read)
+    sentence = f"{name!r} was confirmed before the read {assessor.at(read.call_ns)} and is not in it{more}; {fate}"
+    return assessor.violation("stale read" if later else "lost element", sentence, known_from[name], read)
 
 
 def element(value: Any) -> Any:
@@ -147,9 +147,9 @@ def element(value: Any) -> Any:
 class SetsChecker(SessionlessChecker):
     signs = ("broadcast",)
 
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        own = partial(check, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
-        return [check_totals(own, partial(losses, is_foreign=asked.is_foreign), with_keys(events), asked)]
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+        own = partial(assess, monotonic=not asked.allows_stale_reads, start_ns=asked.start_ns)
+        return [assess_totals(own, partial(losses, is_foreign=asked.is_foreign), with_keys(events), asked)]
 
     def resembles(self, events: Sequence[Event]) -> bool:
         read, added = values_read(events), [event.value for event in events if event.what == "add"]

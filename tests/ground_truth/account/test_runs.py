@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.judge.observations import rules
+from swarmproof.judge import kinds
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
@@ -34,13 +34,13 @@ GIVING_UP = [
 FINISHING = ["Finishes", "FinishesAfterRetry", "WorksInOnStart", "RareTask"]
 #: By class, the kind and the subject of its observation.
 REMOVALS = {
-    "BrokenCheckout": (rules.FAILED_NAME, "GET /checkout"),
-    "NeverServed": (rules.FAILED_CLASS, "NeverServed"),
-    "OnlyRaises": (rules.FAILED_CLASS, "OnlyRaises"),
-    "OnlyLogsIn": (rules.FAILED_CLASS, "OnlyLogsIn"),
-    **{name: (rules.STOPPED_USERS, name) for name in GIVING_UP},
-    "Coroutine": (rules.UNRUNNABLE_TASK, "Coroutine.order"),
-    "DecoratedCoroutine": (rules.UNRUNNABLE_TASK, "DecoratedCoroutine.order"),
+    "BrokenCheckout": (kinds.FAILED_NAME, "GET /checkout"),
+    "NeverServed": (kinds.FAILED_CLASS, "NeverServed"),
+    "OnlyRaises": (kinds.FAILED_CLASS, "OnlyRaises"),
+    "OnlyLogsIn": (kinds.FAILED_CLASS, "OnlyLogsIn"),
+    **{name: (kinds.STOPPED_USERS, name) for name in GIVING_UP},
+    "Coroutine": (kinds.UNRUNNABLE_TASK, "Coroutine.order"),
+    "DecoratedCoroutine": (kinds.UNRUNNABLE_TASK, "DecoratedCoroutine.order"),
 }
 ON_LANDING = {("run", 0): (), ("workers", 2): pytest.mark.further}
 MATRIX = [
@@ -142,14 +142,14 @@ def test_declarations_cover_expected_failures(tmp_path):
 @pytest.mark.extended
 def test_an_unfinished_ramp_is_noted(tmp_path):
     run = Run(tmp_path, "run", 0, ["Steady"], "-r", "1", users=50)
-    assert (run.code, run.observed("noted")) == (0, {(rules.FEWER_USERS, "")})
+    assert (run.code, run.observed("noted")) == (0, {(kinds.FEWER_USERS, "")})
 
 
 @pytest.mark.further
 @pytest.mark.parametrize("plain_workers", [1, pytest.param(2, marks=pytest.mark.extended)])
 def test_a_worker_without_records_is_named(tmp_path, plain_workers):
     run = Run(tmp_path, "workers", 0, ["Steady"], plain_workers=plain_workers)
-    unrecorded = {(rules.UNRECORDED_WORKER, worker["name"]) for worker in run.workers if worker["held"] is None}
+    unrecorded = {(kinds.UNRECORDED_WORKER, worker["name"]) for worker in run.workers if worker["held"] is None}
     assert (run.code, len(unrecorded), run.observed("unknown")) == (2, plain_workers, unrecorded)
-    assert run.verdict["findings"][0]["kind"] == rules.UNRECORDED_WORKER
+    assert run.verdict["findings"][0]["kind"] == kinds.UNRECORDED_WORKER
     assert sum(worker["counted"] for worker in run.workers) == len(run.log)

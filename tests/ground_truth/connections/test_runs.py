@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.judge.observations import rules
+from swarmproof.judge import kinds as finding_kinds
 from swarmproof.records.measurements.connection_account import MAX_CAUSES, ConnectionAccount, DropCause
 from swarmproof.running.plan.toml import dump_toml
 from tests.support.verdicts import code_without_lag
@@ -48,7 +48,7 @@ class Run:
         self.code = code_without_lag(done.returncode, verdict)
         self.evidence = {check["name"]: check["evidence"] for check in verdict["checks"]}
         self.kinds = {found["kind"] for found in verdict["findings"] if found["effect"] != "valid"}
-        self.kinds.discard(rules.GENERATOR_TROUBLE)
+        self.kinds.discard(finding_kinds.GENERATOR_TROUBLE)
         self.connections = self.evidence["load"]["classes"][0]["connections"]
         self.counts = self.connections["held"], self.connections["dropped"]
         self.truth = Counter((folder / "connections.log").read_text().split())
@@ -64,7 +64,7 @@ def test_held_connections_are_valid(tmp_path):
 @pytest.mark.further
 def test_drops_at_workers_are_counted_with_their_code_and_redacted_reason(tmp_path):
     run = Run(tmp_path, LISTEN, "--workers", "2", drops=3)
-    assert (run.code, run.kinds, run.counts) == (2, {rules.NOT_HELD}, (4, run.truth["dropped"]))
+    assert (run.code, run.kinds, run.counts) == (2, {finding_kinds.NOT_HELD}, (4, run.truth["dropped"]))
     assert [(drop["code"], drop["count"]) for drop in run.connections["drops"]] == [(4403, 3)]
     report = (run.path / "report.html").read_text()
     assert all("expired" in text and "swordfish" not in text for text in (run.console, report, str(run.connections)))
@@ -75,14 +75,18 @@ def test_drops_at_workers_are_counted_with_their_code_and_redacted_reason(tmp_pa
 @pytest.mark.parametrize(
     ("task", "options", "server", "code", "kind", "counts"),
     [
-        pytest.param("pass", ("--tolerate", "drops{1001}"), {"drops": 3}, 2, rules.NOT_HELD, (1, 3), id="idle"),
+        pytest.param("pass", ("--tolerate", "drops{1001}"), {"drops": 3}, 2, finding_kinds.NOT_HELD, (1, 3), id="idle"),
         pytest.param(LISTEN, ("--tolerate", "drops{4403}"), {"drops": 3}, 0, None, (4, 3), id="tolerated"),
-        pytest.param("self.client.call('a')", (), {"drops": 3}, 0, rules.DROPPED_CONNECTION, (4, 3), id="calling"),
-        pytest.param(LISTEN, (), {"limit": 2}, 2, rules.NOT_HELD, (2, 0), id="full"),
+        pytest.param(
+            "self.client.call('a')", (), {"drops": 3}, 0, finding_kinds.DROPPED_CONNECTION, (4, 3), id="calling"
+        ),
+        pytest.param(LISTEN, (), {"limit": 2}, 2, finding_kinds.NOT_HELD, (2, 0), id="full"),
         pytest.param("list(self.client.pushes(timeout=1))", (), {}, 2, "protocol", (4, 0), id="no-pushes"),
         pytest.param(LISTEN, KILL, {}, 0, None, (4, 4), id="killed"),
-        pytest.param("pass", KILL, {}, 2, rules.UNPROVEN_RECOVERY, (0, 4), id="not-reconnected"),
-        pytest.param(LISTEN, ("--fault", "pause app @2s for 1s"), {}, 2, rules.UNPROVEN_RECOVERY, (4, 0), id="paused"),
+        pytest.param("pass", KILL, {}, 2, finding_kinds.UNPROVEN_RECOVERY, (0, 4), id="not-reconnected"),
+        pytest.param(
+            LISTEN, ("--fault", "pause app @2s for 1s"), {}, 2, finding_kinds.UNPROVEN_RECOVERY, (4, 0), id="paused"
+        ),
     ],
 )
 def test_only_explained_drops_are_a_plain_pass(tmp_path, *, task, options, server, code, kind, counts):

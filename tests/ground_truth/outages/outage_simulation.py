@@ -10,12 +10,12 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.history import read_history
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.verdict import Check
-from swarmproof.judge.weighing import weigh
+from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import CONNECTS, USERS_ENDED, USERS_STARTED
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
@@ -107,12 +107,12 @@ class World:
         return Case(read_history(()), faults=self.faults, latency=store, facts=self.facts)
 
 
-def checked(case: Case) -> Check:
-    check = liveness.check(case)
-    return weigh(check, rulings=Accounting(case).rule_on(check.observations))
+def checked(case: Case) -> Assessment:
+    check = liveness.assess(case)
+    return apply_rulings(check, Accounting(case).rule_on(check.observations))
 
 
-def result_of(check: Check) -> str:
+def result_of(check: Assessment) -> str:
     """Return "invalid", "unknown", NOTED or CLEAN."""
     if check.verdict in ("invalid", "unknown"):
         return check.verdict

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from random import Random
 from typing import Final, NamedTuple
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.history import read_history
 from swarmproof.judge.outages.ending import MAX_CLOSING_S, MIN_CLOSING_S, awaited
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.judge.verdict import Check
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.run.run_info import RunInfo
 from tests.ground_truth.outages.outage_simulation import World, checked
@@ -206,7 +206,7 @@ VALIDATION_SEEDS: Final = range(1000, 1004)
 
 class Run(NamedTuple):
     case: Case
-    check: Check
+    check: Assessment
     is_decided: bool
     #: When the ending was decided, in seconds after the deadline.
     closing_s: float

@@ -9,7 +9,6 @@ import pytest
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.ending import MIN_CLOSING_S
 from swarmproof.judge.outages.recovery import RecoveryTime
-from swarmproof.judge.weighing import findings_of
 from tests.ground_truth.outages import recovery_simulation as simulation
 from tests.ground_truth.outages.recovery_simulation import TUNING, VALIDATION, Load, outcomes, play, run
 
@@ -35,14 +34,14 @@ def test_a_broken_server_is_invalid(load: str, server: str) -> None:
 
 
 def test_a_late_recovery_differs_from_none_and_names_a_sufficient_deadline() -> None:
-    late, dead = (findings_of(run(TUNING, "login", server, 0).check)[0] for server in ("late", "dead"))
+    late, dead = (run(TUNING, "login", server, 0).check.headline for server in ("late", "dead"))
     assert (late.kind, dead.kind) == ("late recovery", "no recovery")
     assert 18 < int(re.findall(r"recovery_within_s = (\d+)", late.next_step)[0]) <= 30
 
 
 @pytest.mark.parametrize("load", ["login", "sparse"])
 def test_a_short_run_names_a_run_time_that_decides(load: str) -> None:
-    finding = findings_of(run(TUNING, load, "back after 8 s", 0, run_time_s=20).check)[0]
+    finding = run(TUNING, load, "back after 8 s", 0, run_time_s=20).check.headline
     advised_s = int(re.findall(r"-t (\d+)s", finding.next_step)[0])
     assert (finding.effect, run(TUNING, load, "back after 8 s", 0, advised_s).check.verdict) == ("unknown", "valid")
 

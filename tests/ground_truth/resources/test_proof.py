@@ -54,7 +54,7 @@ def prove(host, name, *, on_response=()):
 )
 def test_the_proof_learns_the_behaviour_and_cleans_up(host, name, facts):
     proof, objects = prove(host, name)
-    assert (proof.failure, truth(host)["rows"][name], objects.alive) == ("", 0, [])
+    assert (proof.failure, truth(host)["rows"][name], objects.alive) == (None, 0, [])
     assert {key: getattr(proof, key) for key in facts} == facts
     assert objects.api.requests <= 21
 
@@ -95,7 +95,7 @@ def test_an_id_that_leads_to_the_object_under_one_parent_only_fails_under_anothe
 def test_a_failed_proof_has_the_reply(host, name, status):
     proof, _ = prove(host, name)
     assert (proof.ok, proof.failure_status) == (False, status)
-    assert f"POST /{name} returned {status}" in proof.failure
+    assert f"POST /{name} returned {status}" in proof.failure.sentence
 
 
 def test_an_unreachable_server_fails_the_proof():

@@ -51,7 +51,7 @@ def test_the_proof_learns_where_a_field_is_read(host, style):
     fields = arguments(style)["fields"]
     with objects_of(host, style) as objects:
         proof = prove_resource(objects, fields)
-    assert (proof.failure, proof.dropped, proof.unproved, proof.ignored_by_create) == ("", {}, {}, [])
+    assert (proof.failure, proof.dropped, proof.unproved, proof.ignored_by_create) == (None, {}, {}, [])
     assert proof.places[fields[1].name] == PLACES[style]
 
 

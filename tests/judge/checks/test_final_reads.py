@@ -10,7 +10,6 @@ from swarmproof.compat.aliases.final_reads import read_everything
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history, judge
 from swarmproof.judge.verdict import Check
-from swarmproof.judge.weighing import findings_of
 from swarmproof.records.histories.operations import Operation, read_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.kv_client import KvConnection
@@ -65,7 +64,7 @@ def test_what_a_replica_lacks_that_had_not_caught_up_is_not_lost(
     check = judge(write_run(tmp_path, history, start_ns=0, facts={"final_reads": reads})).check("durability")
     assert check.verdict == verdict
     assert check.reason.startswith(reason)
-    assert ("logs of n3" in findings_of(check)[0].next_step) == bool(outdated)
+    assert ("logs of n3" in check.next_step) == bool(outdated)
 
 
 def test_what_the_others_lack_is_lost_all_the_same(tmp_path: Path) -> None:

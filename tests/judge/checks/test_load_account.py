@@ -2,9 +2,9 @@
 
 import pytest
 
+from swarmproof.judge import kinds as finding_kinds
 from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
-from swarmproof.judge.observations import rules
 from swarmproof.records.measurements.latency import FAILED
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
@@ -38,10 +38,10 @@ def test_a_name_that_never_succeeded(times, facts, is_reported):
     load = Session().at(CALL, range(25)).at("rpc checkout", times, FAILED, count=1)
     case = load.case()
     case.facts |= facts
-    assert kinds(case) == [rules.FAILED_NAME] * is_reported
+    assert kinds(case) == [finding_kinds.FAILED_NAME] * is_reported
 
 
-@pytest.mark.parametrize(("others_fail_s", "expected"), [(0, [rules.FAILED_NAME]), (4, [])])
+@pytest.mark.parametrize(("others_fail_s", "expected"), [(0, [finding_kinds.FAILED_NAME]), (4, [])])
 def test_one_url_of_a_flaky_endpoint_may_fail_by_chance(others_fail_s, expected):
     load = Load(0, 10, ()).send("GET /items/1", 5, between(0, others_fail_s)).send("GET /items/2", 0.4, between(0, 99))
     assert kinds(load.case()) == expected
@@ -55,17 +55,17 @@ def test_a_class_that_never_connected_needs_a_tolerance_by_name(tolerate, is_rep
     case.facts["tolerate"] = tolerate
     working = {"started": 10, "requests": {CALL: [250, 0, 0, 0], DIAL: [10, 0, 0, 0]}}
     with_classes(case, Working=working, Refused={"started": 10, "requests": {DIAL: [0, 250, 0, 0]}})
-    assert kinds(case) == [rules.FAILED_CLASS] * is_reported
+    assert kinds(case) == [finding_kinds.FAILED_CLASS] * is_reported
 
 
 @pytest.mark.parametrize(
     ("running", "kind"),
     [
-        ([18] * 20, rules.FEWER_USERS),
-        ([17] * 20, rules.STOPPED_USERS),
-        ([20] * 18 + [10] * 2, rules.STOPPED_USERS),
-        ([10] + [20] * 19, rules.FEWER_USERS),  # replaced at once
-        ([10] * 15 + [20] * 5, rules.STOPPED_USERS),
+        ([18] * 20, finding_kinds.FEWER_USERS),
+        ([17] * 20, finding_kinds.STOPPED_USERS),
+        ([20] * 18 + [10] * 2, finding_kinds.STOPPED_USERS),
+        ([10] + [20] * 19, finding_kinds.FEWER_USERS),  # replaced at once
+        ([10] * 15 + [20] * 5, finding_kinds.STOPPED_USERS),
     ],
 )
 def test_the_share_of_missing_users_decides(running, kind):
@@ -75,7 +75,7 @@ def test_the_share_of_missing_users_decides(running, kind):
     assert kinds(with_classes(case, Buyer={"started": 20, "users": users, "ends": [end]})) == [kind]
 
 
-@pytest.mark.parametrize(("held", "expected"), [(249, [rules.UNRECORDED_WORKER]), (250, []), (255, [])])
+@pytest.mark.parametrize(("held", "expected"), [(249, [finding_kinds.UNRECORDED_WORKER]), (250, []), (255, [])])
 def test_the_records_must_hold_what_locust_counted(held, expected):
     case = Session(faults=()).at(CALL, range(25)).case()
     case.facts["load"]["worker_counts"] = {"w": {"process": "worker-w", "requests": 250}}
@@ -85,21 +85,23 @@ def test_the_records_must_hold_what_locust_counted(held, expected):
 
 def test_users_that_stop_without_any_work_are_noted():
     buyers = {"started": 4, "tasks": {"buy": 9}, "ends": [[1000, "finished", "", "shop.py:7", 0, 3]]}
-    assert kinds(with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)) == [rules.FEWER_USERS]
+    assert kinds(with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)) == [
+        finding_kinds.FEWER_USERS
+    ]
 
 
 @pytest.mark.parametrize(("successes", "lines"), [(4, 1), (13, 0)])
 def test_tasks_without_requests_are_listed(successes, lines):
     buyers = {"started": 4, "tasks": {"buy": 9}, "requests": {CALL: [successes, 0, 0, 0]}, "start_requests": [CALL]}
     case = with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)
-    assert len(load_check.check(case).not_checked) == lines
+    assert len(load_check.assess(case).not_checked) == lines
 
 
 def test_a_client_may_record_only_its_failed_connection_attempts():
     assert kinds(Session(faults=()).at(CALL, range(25)).at(DIAL, range(25), FAILED).case()) == []
 
 
-@pytest.mark.parametrize(("success_s", "expected"), [(1004, [rules.ABANDONED_NODE]), (1024, [])])
+@pytest.mark.parametrize(("success_s", "expected"), [(1004, [finding_kinds.ABANDONED_NODE]), (1024, [])])
 def test_a_node_that_users_left_after_a_failure_is_named(success_s, expected):
     times = {"node_success_s": {"a:1": 1024, "b:1": success_s}, "node_failure_s": {"b:1": 1009}}
     buyers = {"started": 4, "nodes": {"a:1": [200, 0, 0, 0], "b:1": [50, 2, 0, 0]}, **times}

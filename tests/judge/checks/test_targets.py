@@ -44,7 +44,7 @@ def test_the_traffic_shows_whether_a_killed_process_had_load(used, flows, more, 
     case = case_of(used, more.get("by", ()), [{"name": "front", "depends_on": ["app"]}])
     members = [Listener("front", "front", [FRONT]), Listener("app", "app", [APP], more.get("hidden", []))]
     case.traffic = Traffic(at(-5), at(11), members, flows)
-    found = targets.check(case)
+    found = targets.assess(case)
     assert (found.verdict, "app" in found.evidence[app]) == (verdict, True)
 
 
@@ -64,6 +64,6 @@ def test_an_entrance_of_one_workload_serves_its_namespace(used, acknowledging, v
         {"name": name, "kind": "kubernetes", "members": [{"name": name}], "entrances": [address], "depends_on": ["ns"]}
         for name, address in (("front", FRONT), ("app", APP))
     ]
-    found = targets.check(case_of(used, acknowledging, described))
+    found = targets.assess(case_of(used, acknowledging, described))
     assert (found.verdict, found.evidence["reached"], len(found.not_checked)) == (verdict, reached, omissions)
     assert found.evidence["other_destinations"] == [OUTSIDE] * (OUTSIDE in used)

@@ -9,11 +9,12 @@ from swarmproof.judge.case import Protocol
 from swarmproof.judge.checks import invariants, protocol
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, UNREACHED_FILES
 from swarmproof.judge.kinds.table import default_next_step
 from swarmproof.judge.outages.ending import awaited
-from swarmproof.judge.questions import DATA, REPLIES, TEST, Finding
+from swarmproof.judge.questions import DATA, REPLIES, TEST
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, CallFailure, Evidence, Place
 from swarmproof.records.measurements.latency import FAILED, OK

@@ -16,7 +16,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.workloads.ledger.readers import reader as reader_module
 from swarmproof.workloads.ledger.readers import reading
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadError
-from swarmproof.workloads.ledger.readers.read_pages import Sample, why_truncated
+from swarmproof.workloads.ledger.readers.read_pages import Sample, suspected_truncation
 from swarmproof.workloads.ledger.readers.read_series import ReadSeries
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot, unwritten_key
@@ -124,7 +124,7 @@ def test_polling(monkeypatch, at, within_s, faults_ns, copies):
     read = reading.FinalRead(reader, WRITES, None, faults_ns)
     while not read.is_settled and (now := now + 1) < 100:
         read.poll()
-    assert (read.is_settled, read.error, read.snapshot.found.total()) == (True, "", copies)
+    assert (read.is_settled, read.error, read.snapshot.found.total()) == (True, None, copies)
 
 
 @pytest.mark.parametrize("is_stale", [False, True])
@@ -210,4 +210,4 @@ def test_old_row_cannot_stand_for_a_write(tmp_path, old, status):
     ],
 )
 def test_page_or_loss(found, evidence, is_page):
-    assert bool(why_truncated(WRITES, found, len(found), **evidence)) == is_page
+    assert bool(suspected_truncation(WRITES, found, len(found), **evidence)) == is_page

@@ -95,7 +95,7 @@ class Discovery:
         found = self._updates(recipe).learn(made)
         proof, found.reference_path = found.proof, _reference_path(recipe, made)
         if proof.failure_exchange:
-            raise Refused(proof.failure, proof.failure_exchange)
+            raise Refused(proof.failure.text, proof.failure_exchange)
         self._prove_list(found)
         if recipe.delete and DELETE not in proof.operations:
             found.unused[DELETE] = Refused("its test objects may remain", proof.exchanges[DELETE])

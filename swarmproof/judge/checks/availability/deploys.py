@@ -3,8 +3,8 @@
 import math
 from typing import Final, NamedTuple
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.targets import shared_targets
@@ -33,9 +33,9 @@ _ONLY_IDLE: Final = "its traffic could not be told from idle traffic, such as he
 
 
 class Coverage(NamedTuple):
-    """`gap` completes "the fault ...", and is empty if the deploy counts as tested."""
+    """`gap` completes "the fault ...", and is None if the deploy counts as tested."""
 
-    gap: str = ""
+    gap: Message | None = None
     not_checked: tuple[str, ...] = ()
     succeeded: int = 0
     failure: Observation | None = None
@@ -77,11 +77,11 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     is_rolling = deploy.changes and fault.kind != "restart" and len(deploy.running_at(period[0])) > 1
     if is_rolling and overlap_ns < _BRIEF_OVERLAP_NS:
         limits.append(f"both versions of {deploy.service} side by side for over {overlap_ns / NS_PER_S:.2f} s")
-    return Coverage("", tuple(limits), succeeded)
+    return Coverage(None, tuple(limits), succeeded)
 
 
 def _gap(text: str, next_step: str = _LONGER) -> Coverage:
-    return Coverage(Advised(text, next_step, in_full=text))
+    return Coverage(Message(text, next_step, details=text))
 
 
 def _failure(case: Case, latency: LatencyStore, fault: FaultRecord, deploy: Deploy, end_ns: int) -> Observation | None:

@@ -8,21 +8,22 @@ from typing import Any
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, joined, prefixed
 from swarmproof.core.listing import some_clauses
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.deploys import coverage_of
 from swarmproof.judge.checks.availability.liveness import recorded_types
 from swarmproof.judge.checks.availability.queued_messages import queued_at
 from swarmproof.judge.counterexamples.explain import moment_of
+from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.history import Ints
 from swarmproof.judge.holding import combined, holding_classes, open_before
 from swarmproof.judge.kinds import UNREACHED_FILES
 from swarmproof.judge.kinds.table import default_next_step
 from swarmproof.judge.outages.affected import Clients
-from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, lasting, plural
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.verdict import UNKNOWN, VALID, Examined, lasting, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.faults import (
     ALL_SYNCED,
@@ -57,7 +58,7 @@ _PACE_WITHIN_S = 120
 GAPS_SHOWN = 3
 
 
-def check(case: Case) -> Check:
+def assess(case: Case) -> Assessment:
     info, faults = case.info, case.faults
     planned = len(faults) if info.planned_faults is None else info.planned_faults
     skipped: tuple[str, ...] = ()
@@ -69,8 +70,8 @@ def check(case: Case) -> Check:
         planned = len(faults)
     if not faults and not planned:
         reason = "the run was stopped before any fault" if skipped else "no faults were planned"
-        return Check(NAME, NOT_APPLICABLE, reason, not_checked=skipped)
-    gaps: list[str] = []
+        return Assessment.not_applicable(NAME, reason, not_checked=skipped)
+    gaps: list[Finding] = []
     observed: list[Observation] = []
     details: list[dict[str, Any]] = []
     effective = sum(fault.took_effect for fault in faults)
@@ -85,7 +86,7 @@ def check(case: Case) -> Check:
             detail |= {"deadline_s": deadline.within_s, "deadline_reason": deadline.reason}
         details.append(detail)
         if gap:
-            gaps.append(prefixed(f"{_title(case, fault)} ", gap))
+            gaps.append(Finding.from_message(NAME, UNKNOWN, gap).with_prefix(f"{_title(case, fault)} "))
         if fault.took_effect and fault.error:  # the system that was judged was not whole
             detail |= {"error": fault.error, "ended_early": fault.ended_early}
             text = f"{_title(case, fault)} was not healed as planned: {fault.error_line}"
@@ -103,10 +104,10 @@ def check(case: Case) -> Check:
             skipped += (f"the loss of messages in {_title(case, fault)}: every queue was empty",)
     if not gaps and _only_empty_queues_were_hit(case, details):
         text = "every queue was empty at each kill, so no message was at risk"
-        gaps.append(Advised(text, "send more than is received"))
+        gaps.append(Finding.from_message(NAME, UNKNOWN, Message(text, "send more than is received")))
     if planned > len(case.faults):
         text = f"only {len(case.faults)} of {planned} planned faults were injected"
-        gaps.append(Advised(text, "raise the run time, or leave it out", in_full=text))
+        gaps.append(Finding.of(NAME, UNKNOWN, text, "raise the run time, or leave it out"))
     evidence: dict[str, Any] = {
         "planned": max(planned, len(faults)),
         "recorded": len(faults),
@@ -117,18 +118,24 @@ def check(case: Case) -> Check:
     unseen = sum(fault.took_effect and not fault.was_checked for fault in faults)
     words = f"; {unseen} not verified (a command without a check)" if unseen else ""
     skipped += (f"the effect of {plural(unseen, 'command fault')} without a check",) if unseen else ()
-    verdict, reason = VALID, f"{effective} of {len(faults)} faults took effect{words}"
+    finding = Finding.of(NAME, VALID, f"{effective} of {len(faults)} faults took effect{words}")
     if gaps:
-        verdict, first, evidence["gaps"] = UNKNOWN, joined(gaps), gaps
-        reason = Advised(first.sentence, first.next_step, in_full=some_clauses(gaps, GAPS_SHOWN))
+        finding, evidence["gaps"] = _summary_of(gaps, faults, observed), [gap.full_text for gap in gaps]
     nodes = tuple(sorted({name for fault in faults for name in fault.members}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)
-    result = Check(
-        NAME, verdict, reason, evidence, examined=examined, not_checked=skipped, observations=tuple(observed)
-    )
-    incomplete = [fault for fault in faults if fault.took_effect and fault.figures.get(FILES_ELSEWHERE)]
-    return stating(result, kind=UNREACHED_FILES) if 0 < len(incomplete) == len(gaps) else result
+    return Assessment(NAME, [finding], evidence, examined=examined, not_checked=skipped, observations=tuple(observed))
+
+
+def _summary_of(gaps: list[Finding], faults: list[FaultRecord], observed: list[Observation]) -> Finding:
+    """Return one finding for all the reasons why faults prove nothing."""
+    kind, subject = NAME, ""
+    if len(gaps) == sum(bool(fault.took_effect and fault.figures.get(FILES_ELSEWHERE)) for fault in faults):
+        kind = UNREACHED_FILES
+    elif unhealed := [observation.subject for observation in observed if observation.kind == FAILED_HEAL]:
+        kind, subject = FAILED_HEAL, unhealed[0]
+    first, details = summarize(gaps), some_clauses([gap.full_text for gap in gaps], GAPS_SHOWN)
+    return Finding.of(kind, UNKNOWN, first.sentence, first.next_step, subject=subject, details=details)
 
 
 def _only_empty_queues_were_hit(case: Case, details: list[dict[str, Any]]) -> bool:
@@ -163,8 +170,8 @@ def _title(case: Case, fault: FaultRecord) -> str:
     return f"the fault at {at_s:.1f} s ({fault.kind} {fault.chosen or fault.target})"
 
 
-def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
-    """What is missing for this fault to prove anything ("" when nothing), and the figures."""
+def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, Any]]:
+    """What is missing for this fault to prove anything (None when nothing), and the figures."""
     detail: dict[str, Any] = {
         "id": fault.id,
         "kind": fault.kind,
@@ -175,22 +182,22 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
     if not fault.took_effect:
         text = f"did not take effect{': ' + fault.error_line if fault.error else ''}"
         advice = "remove that obstacle, or change the fault's target, options or time so that it meets the load"
-        return Advised(text, advice, in_full=text), detail
+        return Message(text, advice, details=text), detail
     if fault.figures.get(FILES_ELSEWHERE):
         advice = default_next_step(UNREACHED_FILES, UNKNOWN)
-        return Advised(f"did not reach all files ({fault.observed})", advice), detail
+        return Message(f"did not reach all files ({fault.observed})", advice), detail
     if fault.figures.get(NOTHING_WRITTEN):
         advice = "keep the data in {data} or name its folder with `data`, and add a task that writes"
-        return Advised("had nothing to discard: no data was being written to that disk", advice), detail
+        return Message("had nothing to discard: no data was being written to that disk", advice), detail
     if case.clients.misses(fault):
         detail["succeeded_before"] = 0
         text = "was injected without load: neither the users nor another target use that cluster"
-        return Advised(text, "aim the fault at the cluster that the load uses", in_full=text), detail
+        return Message(text, "aim the fault at the cluster that the load uses", details=text), detail
     due_ns = _due_ns(fault)
     succeeded = _successes_before(case, due_ns) or _successes_of_slow_users(case, due_ns)
     detail["succeeded_before"] = succeeded
     if not succeeded:
-        return f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it", detail
+        return Message(f"was injected without load: nothing succeeded in the {LOAD_BEFORE_S} s before it"), detail
     if fault.ends_nodes and _hits_recorded_users(case, fault):
         within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
         at_risk, read_back = _writes_at_risk(case, fault, within_ms)
@@ -205,11 +212,11 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[str, dict[str, Any]]:
         if at_risk < needed:
             seen = f"{at_risk} writes were" if at_risk else "no write was"
             why = f"had too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
-            return why, detail
+            return Message(why), detail
         if read_back < at_risk:
             text = f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards"
-            return Advised(text, "see in the server's log why the final reads failed", in_full=text), detail
-    return "", detail
+            return Message(text, "see in the server's log why the final reads failed", details=text), detail
+    return None, detail
 
 
 def _due_ns(fault: FaultRecord) -> int:

@@ -12,20 +12,23 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from pkgutil import resolve_name
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, prefixed
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_FAILOVER, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.observations.rulings import attributed
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import (
@@ -40,8 +43,9 @@ from swarmproof.judge.outages.detection import (
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.outages.subjects import in_words
+from swarmproof.judge.questions import FAILING
 from swarmproof.judge.traffic.dependence import USE_ALL_NODES, describe_dependence, faults_without_failover
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
@@ -55,18 +59,30 @@ _NO_OUTAGE = "no outage"
 
 #: A write sent less than this (or half the bound) before the deadline says nothing about whether the store recovered.
 FAIR_CHANCE_NS = NS_PER_S
+#: The subject of the findings about recorded writes.
+_WRITES = "writes"
 
 
-def check(case: Case) -> Check:
+class WriteRecovery(NamedTuple):
+    """What the recorded writes show about the recovery from the last fault."""
+
+    finding: Finding
+    evidence: dict[str, Any]
+    #: How many were tried after the last heal, and when the first succeeded.
+    tried: int
+    first_after_s: float
+
+
+def assess(case: Case) -> Assessment:
     """Check the recovery from each fault that took effect, and report all outages as observations."""
     unplanned = case.unplanned_outages
     if case.impacts:
-        result = _with_dependence(case, _check_faults(case, case.impacts))
+        result = _with_dependence(case, _assess_faults(case, case.impacts))
     elif unplanned and case.latency is not None:
         examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
-        result = Check(NAME, VALID, "", examined=examined)
+        result = Assessment(NAME, [Finding.of(NAME, VALID, outages_module.summary(unplanned))], examined=examined)
     else:
-        return Check(NAME, NOT_APPLICABLE, "no fault took effect, and no outage was found")
+        return Assessment.not_applicable(NAME, "no fault took effect, and no outage was found")
     after_s, _, at_least_s = outages_module.recovery_of(case)
     after_s = None if result.verdict == UNKNOWN else after_s
     timeouts_s = (
@@ -84,12 +100,16 @@ def check(case: Case) -> Check:
         keeps_dropping=bool(continued_drops(case)),
     )
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
-    if not unplanned:
-        return result
+    if unplanned:
+        result = _with_unplanned(case, result)
+    return result.with_headline(attributed(result.headline, Accounting(case).rule_on(result.observations)))
+
+
+def _with_unplanned(case: Case, result: Assessment) -> Assessment:
+    unplanned = case.unplanned_outages
     summary = outages_module.summary(unplanned)
     return replace(
         result,
-        reason=result.reason or summary,
         brief=summary if result.brief in ("", _NO_OUTAGE) else f"{result.brief}; {summary}",
         evidence=result.evidence | {outages_module.EVIDENCE: outages_module.rows(case, unplanned)},
         observations=(*result.observations, *outages_module.of_incidents(case, unplanned)),
@@ -102,105 +122,145 @@ def _first_recovery_s(impacts: Sequence[Impact]) -> float:
     return next((round(end_s, 4) for (_, end_s), (next_s, _) in pairwise(periods) if next_s - end_s >= RELAPSE_S), 0.0)
 
 
-def _with_dependence(case: Case, result: Check) -> Check:
+def _with_dependence(case: Case, result: Assessment) -> Assessment:
     """Add the outages that only measured how long the users' one node was away."""
     impacts = [impact for impact in faults_without_failover(case) if impact.recovery_s != 0]
     if not impacts:
         return result
-    observed = [Observation(NO_FAILOVER, impact.fault.chosen, describe_dependence(impact.fault)) for impact in impacts]
+    observed = [
+        Observation(NO_FAILOVER, impact.fault.chosen, describe_dependence(impact.fault), next_step=USE_ALL_NODES)
+        for impact in impacts
+    ]
     evidence = result.evidence | {"depended_on": sorted({name for impact in impacts for name in impact.fault.members})}
     if result.verdict == UNKNOWN and impacts[-1].healed_s >= case.outages.requests.end_s:
-        result = replace(result, next_step=USE_ALL_NODES)
+        result = result.with_headline(result.headline.with_diagnosis(USE_ALL_NODES))
     return replace(result, evidence=evidence, observations=(*result.observations, *observed))
 
 
-def _check_faults(case: Case, impacts: Sequence[Impact]) -> Check:
+def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
     """Check that every request name, and the users' writes, recovered from each fault."""
     accounting, latency, last = Accounting(case), case.latency or LatencyStore(), impacts[-1]
-    end_s = latency.span().end_s
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
             by_name[name].append(outage)
     worst = {name: _worst(outages) for name, outages in by_name.items()}
-    since_s = int(last.healed_s) if last.healed_s < end_s else last.first
-    working = [name for name, outage in worst.items() if outage.state is State.WORKS]
-    untimed = [name for name in working if latency.untimed(name, since_s) and not latency.responses(name, since_s)]
-    working = [name for name in working if name not in untimed and _shows_recovery(latency, name, since_s)]
+    working, untimed = _working_names(latency, last, worst)
 
     observations = sorted(outages_module.of_impacts(case), key=lambda found: found.kind == LATE_RECOVERY)
     unrecovered = [found for found in observations if found.kind in outages_module.DECISIVE]
     if decisive := {found.subject for found in unrecovered if not accounting.explanation(found)}:
-        verdict, reason = _verdict_on_names(case, decisive)
-    elif unrecovered:
-        names = sorted({found.subject for found in unrecovered})
-        verdict, reason = VALID, f"{_named(names)} did not recover, which is tolerated"
-    elif working:
-        if shortage := case.outages.closing.shortage:
-            observations.append(Observation(UNPROVEN_RECOVERY, "", _undecided(case, shortage)))
-        when = "again after the faults" if last.healed_s < end_s else "when the load ended, before the last heal"
-        verdict, reason = VALID, f"{plural(len(working), 'request name')} worked {when}"
-    elif only_holds(latency):
-        verdict, reason = VALID, "the users' connections were counted after the faults"
-        if not any(reconnections(case)):
-            text = "no fault dropped a connection, and an idle connection does not show that its server works"
-            step = "add a task that sends a request, or --keepalive for a WebSocket"
-            observations.append(Observation(UNPROVEN_RECOVERY, "", text, next_step=step))
+        of_requests = _failed_recovery(case, decisive)
+    elif tolerated := sorted({found.subject for found in unrecovered}):
+        of_requests = Finding.of(NAME, VALID, f"{_named(tolerated)} did not recover, which is tolerated")
     else:
-        verdict, reason = UNKNOWN, "no request name succeeded both before the faults and after them"
-        later = Advised(reason, "inject the fault later, when requests have succeeded", in_full=reason)
-        reason = _undecided(case, reason) if by_name else later
-        observations += [Observation(UNPROVEN_RECOVERY, "", reason)] if by_name else []
+        of_requests, doubts = _shown_recovery(case, latency, working, has_names=bool(by_name))
+        observations += doubts
     observations += missing_reconnections(case)
 
+    findings = [of_requests]
+    writes = recovery_of_writes(case, last.bound_s)
+    if writes and writes.finding.effect == VALID and not by_name:
+        findings = [writes.finding]
+    elif writes and writes.finding.effect in FAILING and writes.finding.rank <= of_requests.rank:
+        observations.append(_observation_of(writes.finding))
+        is_milder = writes.finding.kind == LATE_RECOVERY and of_requests.effect == INVALID
+        if not (is_milder or accounting.explanation(observations[-1])):
+            findings.append(writes.finding)
+
+    of_ledgers = list(_unrecovered_ledgers(case, latency)) if all(found.effect == VALID for found in findings) else []
+    observations += map(_observation_of, of_ledgers)
+    of_ledgers = [found for found in of_ledgers if not accounting.explanation(_observation_of(found))]
+    # Of equally bad findings, the later one is more specific. The observations report the others.
+    headline = min(reversed([*findings, *of_ledgers]), key=lambda found: found.rank)
+
     requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
-    brief = longest_outage(impacts, requests) if requests else reason
-    evidence: dict[str, Any] = {"bound_s": last.bound_s, "requests": requests}
-    if writes := check_writes(case, last.bound_s):
-        evidence |= writes.evidence
-        is_worse = writes.verdict == INVALID or (writes.verdict == UNKNOWN and verdict != INVALID)
-        if is_worse:
-            observations.append(found := _observation_of(writes))
-            is_worse = not accounting.explanation(found) and (found.kind, verdict) != (LATE_RECOVERY, INVALID)
-        if is_worse or (writes.verdict == VALID and not by_name):
-            verdict, reason = writes.verdict, writes.reason
-        if verdict != VALID and not decisive:
-            brief = reason
-    for ledger, was_tried in open_ledgers(case, impacts) if verdict == VALID else ():
-        text = _undecided(case, _why_open(ledger, was_tried))
-        if was_tried and end_s >= last.deadline_s:
-            step = "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
-            text = Advised(text, f"{step}sold out, add --tolerate 'unrecovered{{{ledger}}}'", in_full=text)
-        observations.append(Observation(OPEN_OUTAGE, ledger, text))
-        if not accounting.explanation(observations[-1]):
-            verdict, reason, brief = UNKNOWN, text, text
-            evidence.setdefault("unrecovered_ledgers", []).append(ledger)
-
-    from_s = round(case.seconds(impacts[0].fault.requested_ns), 3)
-    examined = sum(latency.outcomes(None, impacts[0].first)[:3]) or evidence.get("writes_tried_after", 0)
-    examined = examined or only_holds(latency) * latency.count_in(Role.CONNECT, OK, impacts[0].first)
-    period = Examined(examined, "requests", (), from_s, max(from_s, round(case.seconds(int(end_s * 1e9)), 3)))
-    result = Check(NAME, verdict, reason, evidence, brief=brief, examined=period, observations=tuple(observations))
-    return replace(result, not_checked=tuple(_not_checked(case, latency, worst, untimed)))
+    brief = longest_outage(impacts, requests) if requests else of_requests.full_text
+    if (writes or of_ledgers) and headline.effect != VALID and not decisive:
+        brief = headline.full_text
+    evidence = {"bound_s": last.bound_s, "requests": requests, **(writes.evidence if writes else {})}
+    if of_ledgers:
+        evidence["unrecovered_ledgers"] = [found.subject for found in of_ledgers]
+    return Assessment(
+        NAME,
+        [headline],
+        evidence,
+        brief=brief,
+        examined=_examined(case, latency, writes),
+        not_checked=tuple(_not_checked(case, latency, worst, untimed)),
+        observations=tuple(observations),
+    )
 
 
-def _observation_of(writes: Check) -> Observation:
-    """Return the observation for a result of `check_writes` that is invalid or unknown."""
-    kind = LATE_RECOVERY if "first_write_after_s" in writes.evidence else NO_RECOVERY
-    return Observation(kind if writes.verdict == INVALID else UNPROVEN_RECOVERY, "writes", writes.reason)
+def _working_names(latency: LatencyStore, last: Impact, outages: dict[str, Outage]) -> tuple[list[str], list[str]]:
+    """Return the names that show a recovery, and those whose successes lack a response time."""
+    since_s = int(last.healed_s) if last.healed_s < latency.span().end_s else last.first
+    working = [name for name, outage in outages.items() if outage.state is State.WORKS]
+    untimed = [name for name in working if latency.untimed(name, since_s) and not latency.responses(name, since_s)]
+    return [name for name in working if name not in untimed and _shows_recovery(latency, name, since_s)], untimed
 
 
-def doubts_of_writes(case: Case) -> Iterator[tuple[float, str]]:
+def _shown_recovery(
+    case: Case, latency: LatencyStore, working: Sequence[str], *, has_names: bool
+) -> tuple[Finding, list[Observation]]:
+    """No name failed to recover. Return what shows a recovery, and the observations that put it in doubt."""
+    if working:
+        is_healed = case.impacts[-1].healed_s < latency.span().end_s
+        when = "again after the faults" if is_healed else "when the load ended, before the last heal"
+        finding = Finding.of(NAME, VALID, f"{plural(len(working), 'request name')} worked {when}")
+        shortage = case.outages.closing.shortage
+        return finding, [_observation_of(_unproven(case, shortage))] if shortage else []
+    if only_holds(latency):
+        finding = Finding.of(NAME, VALID, "the users' connections were counted after the faults")
+        text = "no fault dropped a connection, and an idle connection does not show that its server works"
+        step = "add a task that sends a request, or --keepalive for a WebSocket"
+        return finding, [] if any(reconnections(case)) else [Observation(UNPROVEN_RECOVERY, "", text, next_step=step)]
+    text = "no request name succeeded both before the faults and after them"
+    if not has_names:
+        return Finding.of(NAME, UNKNOWN, text, "inject the fault later, when requests have succeeded"), []
+    unproven = _unproven(case, text)
+    return replace(unproven, kind=NAME), [_observation_of(unproven)]  # a tolerance cannot make this a pass
+
+
+def _unrecovered_ledgers(case: Case, latency: LatencyStore) -> Iterator[Finding]:
+    for ledger, was_tried in open_ledgers(case, case.impacts):
+        step = outages_module.how_to_decide(case)
+        if was_tried and latency.span().end_s >= case.impacts[-1].deadline_s:
+            step = (
+                "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
+                f"sold out, add --tolerate 'unrecovered{{{ledger}}}'"
+            )
+        yield Finding.of(OPEN_OUTAGE, UNKNOWN, _why_open(ledger, was_tried), step, subject=ledger)
+
+
+def _examined(case: Case, latency: LatencyStore, writes: WriteRecovery | None) -> Examined:
+    first = case.impacts[0]
+    count = sum(latency.outcomes(None, first.first)[:3]) or (writes.tried if writes else 0)
+    count = count or only_holds(latency) * latency.count_in(Role.CONNECT, OK, first.first)
+    from_s = round(case.seconds(first.fault.requested_ns), 3)
+    to_s = round(case.seconds(int(latency.span().end_s * 1e9)), 3)
+    return Examined(count, "requests", (), from_s, max(from_s, to_s))
+
+
+def _observation_of(finding: Finding) -> Observation:
+    """Return a missing recovery as an observation, which a tolerance can explain."""
+    return Observation(
+        finding.kind, finding.subject, finding.sentence, next_step=finding.next_step, details=finding.details
+    )
+
+
+def doubts_of_writes(case: Case) -> Iterator[tuple[float, Message]]:
     """Like `outages.doubts_of`, for the writes that no request name times. Their requests may have recovered."""
     if not case.impacts:
         return
     accounting, last = Accounting(case), case.impacts[-1]
     for ledger, was_tried in open_ledgers(case, case.impacts):
         if not accounting.explanation(Observation(OPEN_OUTAGE, ledger, "")):
-            yield math.inf, _why_open(ledger, was_tried)
-    writes = check_writes(case, last.bound_s)
-    if writes and writes.verdict in (INVALID, UNKNOWN) and not accounting.explanation(_observation_of(writes)):
-        yield last.healed_s - last.begin_s + writes.evidence.get("first_write_after_s", math.inf), writes.reason
+            yield math.inf, Message(_why_open(ledger, was_tried))
+    writes = recovery_of_writes(case, last.bound_s)
+    if writes and (found := writes.finding).effect in FAILING and not accounting.explanation(_observation_of(found)):
+        why = Message(found.sentence, found.next_step, found.full_text)
+        yield last.healed_s - last.begin_s + writes.first_after_s, why
 
 
 def _why_open(ledger: str, was_tried: bool) -> str:
@@ -209,8 +269,8 @@ def _why_open(ledger: str, was_tried: bool) -> str:
     return f"no write to {ledger} was sent after the last heal"
 
 
-def _undecided(case: Case, sentence: str) -> str:
-    return Advised(sentence, outages_module.how_to_decide(case), in_full=sentence)
+def _unproven(case: Case, sentence: str) -> Finding:
+    return Finding.of(UNPROVEN_RECOVERY, UNKNOWN, sentence, outages_module.how_to_decide(case))
 
 
 def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], untimed: list[str]) -> Iterator[str]:
@@ -270,8 +330,8 @@ def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
     }
 
 
-def _verdict_on_names(case: Case, names: set[str]) -> tuple[str, str]:
-    """Return the verdict on these names, which did not recover in time, and the reason of the worst."""
+def _failed_recovery(case: Case, names: set[str]) -> Finding:
+    """Sum up these names, which did not recover in time, by the worst of them."""
     found = [
         (name, impact, outage)
         for impact in case.impacts
@@ -300,7 +360,7 @@ def _verdict_on_names(case: Case, names: set[str]) -> tuple[str, str]:
     reason = sentence
     if (probe_s := impact.fault.figures.get("probe_ack_s")) is not None:
         reason += f" (the supervisor's probe write succeeded after {probe_s:.1f} s)"
-    return INVALID if worst.state is State.FAILS else UNKNOWN, Advised(sentence, why.next_step, in_full=reason)
+    return Finding.of(NAME, INVALID if worst.state is State.FAILS else UNKNOWN, sentence, why.next_step, details=reason)
 
 
 def _only_failing(case: Case, impact: Impact) -> Iterator[str]:
@@ -336,7 +396,7 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
     return f"longest outage {length_text(at_least_s, worst['outage_s'])} ({in_words(worst['name'])})"
 
 
-def check_writes(case: Case, bound_s: float) -> Check | None:
+def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
     """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
     healed = [fault.healed_ns for fault in case.faults if fault.took_effect and fault.healed_ns is not None]
     call, ret, is_ok = _writes(case)
@@ -359,28 +419,36 @@ def check_writes(case: Case, bound_s: float) -> Check | None:
         "bound_s": bound_s,
     }
     is_after_load = last >= (case.info.load.end_ns or math.inf)  # users that are stopping prove no recovery
+    took_s = math.inf
     if len(done) and not is_after_load:
         took_s = (int(done.min()) - last) / NS_PER_S
         evidence["first_write_after_s"] = round(took_s, 3)
-        if took_s <= bound_s:
-            return Check(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal", evidence)
     watched_s = (max(case.info.load.end_ns or 0, int(np.where(ret != NEVER, ret, call).max())) - last) / NS_PER_S
-    if is_after_load or watched_s * NS_PER_S < chance_ns:
-        return Check(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it", evidence)
-    if not tried:
+    if took_s <= bound_s:
+        finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal")
+    elif is_after_load or watched_s * NS_PER_S < chance_ns:
+        finding = Finding.of(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it")
+    elif tried:
+        finding = _failed_writes(case, tried, took_s, watched_s, bound_s)
+    else:
         when = "after the last heal" if not after.any() else f"in the {bound_s:g} s after the last heal"
-        reason = f"no write was tried {when}"
-        more = Advised(reason, "add users, or let them write more often", in_full=reason)
-        return Check(NAME, UNKNOWN, _undecided(case, reason) if watched_s < bound_s else more, evidence)
-    if watched_s < bound_s and not len(done):
-        reason = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
-        return Check(NAME, UNKNOWN, _undecided(case, reason), evidence)
-    reason = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
+        step = outages_module.how_to_decide(case) if watched_s < bound_s else "add users, or let them write more often"
+        finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"no write was tried {when}", step, subject=_WRITES)
+    return WriteRecovery(finding, evidence, int(np.count_nonzero(after)), round(took_s, 3))
+
+
+def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, bound_s: float) -> Finding:
+    """Judge writes of which none succeeded within the bound. `took_s` is infinite if none did later."""
+    if watched_s < bound_s and took_s == math.inf:
+        text = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
+        return replace(_unproven(case, text), subject=_WRITES)
+    text = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
     if case.latency and case.workloads == [LEDGER] and (cause := case.impacts[-1].script_cause(case.latency, "")):
-        return Check(NAME, UNKNOWN, f"{reason}, but {cause.omission.value}", evidence)
-    if len(done):
-        return Check(NAME, INVALID, prefixed("writes ", outages_module.late_recovery(took_s, bound_s)), evidence)
-    return Check(NAME, INVALID, f"{reason}: the store did not recover", evidence)
+        return Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"{text}, but {cause.omission.value.text}", subject=_WRITES)
+    if took_s < math.inf:
+        late = outages_module.late_recovery(took_s, bound_s).with_prefix("writes ")
+        return Finding.from_message(LATE_RECOVERY, INVALID, late, subject=_WRITES)
+    return Finding.of(NO_RECOVERY, INVALID, f"{text}: the store did not recover", subject=_WRITES)
 
 
 def _writes(case: Case) -> tuple[Ints, Ints, Bools]:

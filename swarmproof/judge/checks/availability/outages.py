@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.reconnections import reconnections
@@ -80,16 +80,16 @@ def of_impacts(case: Case) -> Iterator[Observation]:
                 )
 
 
-def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
+def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     """Return a clause about a name that did not recover in time, or is not known to have."""
     last, end_s = case.impacts[-1], case.outages.requests.end_s
     timeout = f"a timeout well below {impact.bound_s:g} s ({_TIMEOUTS})"
     if cause := outage.script_cause:
         if cause.omission is Omission.TIMEOUT:
             text = "hung in requests sent before the new pods were ready, and did not try those in time"
-            return Advised(text, f"give the requests {timeout}")
-        text = f"did not recover in time, but {cause.omission.value}"
-        return Advised(text, "let the script connect and log in again after a lost connection", in_full=text)
+            return Message(text, f"give the requests {timeout}")
+        text = f"did not recover in time, but {cause.omission.value.text}"
+        return Message(text, "let the script connect and log in again after a lost connection", details=text)
     names = [
         name for name, other in impact.outages.items() if other.state is State.FAILS and other.is_late == outage.is_late
     ]
@@ -109,7 +109,7 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
             step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
         if end_s < impact.deadline_s + LATE_WATCH_S and not outage.has_resumed and case.info.ending.cap_s is None:
             step += f"; if it may only be slow, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
-        return Advised(f"did not recover: {seen}", step)
+        return Message(f"did not recover: {seen}", step)
     if end_s >= last.deadline_s:
         step = f"see in the server's log why it fails; if that may be usual, {how_to_decide(case)}"
         pushes = case.outages.requests.latency.rows_in(Role.PUSH)
@@ -117,15 +117,15 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Advised:
             step = "see in the server's log why it stopped pushing, and check that on_connect subscribes"
         elif outage.has_ceased:
             step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
-        return Advised(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
+        return Message(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
     when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
     when = when if end_s > last.healed_s else "before the fault was healed"
-    return Advised(f"had not recovered when the load ended, {when}", how_to_decide(case))
+    return Message(f"had not recovered when the load ended, {when}", how_to_decide(case))
 
 
-def late_recovery(after_s: float, bound_s: float) -> Advised:
+def late_recovery(after_s: float, bound_s: float) -> Message:
     """Return the clause about a recovery that came so long after the heal."""
-    return Advised(
+    return Message(
         f"recovered {after_s:.1f} s after the heal, later than the deadline of {bound_s:g} s",
         f"if that is acceptable, set recovery_within_s = {_rounded_up(1.25 * after_s)} under [evidence]",
     )
@@ -169,20 +169,21 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
     """Yield the observation of each unplanned outage."""
     for incident in incidents:
         name, text, kind = incident.name, _describe(incident), OUTAGE if incident.has_ended else OPEN_OUTAGE
+        message = Message(text)
         if incident.is_doubtful:
             kind = OPEN_OUTAGE if incident.was_tried and not incident.has_ended else SILENCE
             if incident.symptom == FAILED:
                 if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
                     continue
-                text = Advised(text, f"if that is expected, add --tolerate 'failures{{{name}}}'")
+                message = Message(text, f"if that is expected, add --tolerate 'failures{{{name}}}'")
             elif kind == OPEN_OUTAGE:
-                text = Advised(text, _REPORT_FAILURES, in_full=text)
+                message = Message(text, _REPORT_FAILURES, details=text)
         elif incident.symptom == IDLE:
-            text = Advised(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
+            message = Message(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
         elif cause := _script_cause(case, incident):
-            text += f", but {cause.omission.value}"
+            message = Message(f"{text}, but {cause.omission.value.text}")
         elif not incident.has_ended and _was_only_rejected(case, incident):
-            text = Advised(
+            message = Message(
                 f"{in_words(name)} had worked, and was then rejected with a 4xx status until the load ended",
                 "if that is intended, as at a rate limit, lower the load or add "
                 f"--tolerate 'unrecovered{{{name}}}'; otherwise check the script's login and data",
@@ -192,10 +193,12 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > incident.end_s)
             until_s = min([incident.last_s, case.outages.requests.end_s, *pending])
             if until_s - min(incident.first_s, incident.series_s) >= case.recovery_bound_s:
-                kind, text = LASTING_OUTAGE, f"{text}, past the deadline of {case.recovery_bound_s:g} s"
+                kind, message = LASTING_OUTAGE, Message(f"{text}, past the deadline of {case.recovery_bound_s:g} s")
             else:
-                text = Advised(text, _run_until(case, incident.end_s + case.recovery_bound_s), in_full=text)
-        yield Observation(kind, name, text, _ns(min(incident.first_s, incident.last_s)), _ns(incident.last_s))
+                message = Message(text, _run_until(case, incident.end_s + case.recovery_bound_s), details=text)
+        yield Observation.from_message(
+            kind, name, message, _ns(min(incident.first_s, incident.last_s)), _ns(incident.last_s)
+        )
 
 
 def _describe(incident: Incident) -> str:
@@ -234,8 +237,8 @@ def _script_cause(case: Case, incident: Incident) -> ScriptCause | None:
     return script_cause(case.latency, incident.name, (incident.begin_s, int(incident.end_s) + 1), grace)
 
 
-def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> str:
-    """Return the script's omission, if a limit on the recovery time could hold without it; otherwise ""."""
+def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> Message | None:
+    """Return the script's omission, if a limit on the recovery time could hold without it; otherwise None."""
     outages: list[tuple[float, float, ScriptCause | None]] = []
     for impact in case.impacts:
         for outage in impact.outages.values():
@@ -244,8 +247,8 @@ def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> str:
     unplanned = (incident for incident in case.unplanned_outages if not incident.is_doubtful)
     outages += [(incident.begin_s, incident.at_least_s, _script_cause(case, incident)) for incident in unplanned]
     if not all(holds(cause.since_s - begin_s if cause else took_s) for begin_s, took_s, cause in outages):
-        return ""
-    return next((cause.omission.value for _, _, cause in outages if cause), "")
+        return None
+    return next((cause.omission.value for _, _, cause in outages if cause), None)
 
 
 def rows(case: Case, incidents: Sequence[Incident]) -> list[dict[str, Any]]:
@@ -315,29 +318,29 @@ def recovery_of(case: Case) -> Recovery:
     return Recovery(round(most_s, 4), f" ({', '.join(remarks)})" if remarks else "", min(least_s, round(most_s, 4)))
 
 
-def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, str]]:
+def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, Message]]:
     """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
-        yield period_s, describe_unconfirmed(period_s)
+        yield period_s, Message(describe_unconfirmed(period_s))
     for name in names_with_ages(case.outages.requests.latency):
         text = f"{name} has response times that began before the load, which can hide a hang"
-        yield math.inf, Advised(text, "record the age of a message with a Metric, and not as a response time")
+        yield math.inf, Message(text, "record the age of a message with a Metric, and not as a response time")
     if shortage := case.outages.closing.shortage:
-        yield math.inf, Advised(shortage, how_to_decide(case))
+        yield math.inf, Message(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:
         name, is_expected = incident.name, incident.name in settled
         if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
             continue
         text = _describe(incident)
         if not incident.has_ended and incident.symptom in (FAILED, SILENT):
-            yield math.inf, f"{text}, and too few later requests show a recovery"
+            yield math.inf, Message(f"{text}, and too few later requests show a recovery")
             continue
         from_s, to_s = (max(case.seconds(_ns(at_s)), 0) for at_s in (incident.begin_s, incident.end_s))
         text += f" for up to {incident.length_s:.0f} s (from {from_s:.0f} s), which may have been an outage"
         step = "" if is_expected else f"if it is expected, add --tolerate 'outages{{{name}}}'"
         if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
             step = f'if the users are only slow to start, set warm_up = "{_rounded_up(1.25 * to_s)}s" under [load]'
-        yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Advised(text, step)
+        yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Message(text, step)
 
 
 def _severity(incident: Incident) -> tuple[bool, bool, float]:

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.intervals import joined
 from swarmproof.judge.case import Case
 from swarmproof.judge.holding import holding_classes, peak_open, reconnected_in
@@ -53,4 +52,4 @@ def missing_reconnections(case: Case) -> Iterator[Observation]:
         if drops := continued_drops(case).get(name):
             text = f"the connections of {name} kept being dropped: {plural(drops, 'time')} after the last heal"
             step = "see in the server's log why it ended them"
-        yield Observation(UNPROVEN_RECOVERY, name, Advised(text, step, in_full=text))
+        yield Observation(UNPROVEN_RECOVERY, name, text, next_step=step)

@@ -9,13 +9,15 @@ from dataclasses import asdict, replace
 from itertools import pairwise
 from typing import Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.questions import NOTED
-from swarmproof.judge.verdict import VALID, Check
+from swarmproof.judge.verdict import VALID
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import (
@@ -55,7 +57,7 @@ class _BeforeDeadline(Observation):
         return cls(**asdict(observation) | {"text": text})
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """Return None if nothing happened to a service. The rules make the verdict worse where they have to."""
     accounting = Accounting(case)
     found = [*(one for one in case.observations if one.kind in KINDS), *_unreplaced_children(case)]
@@ -71,7 +73,7 @@ def check(case: Case) -> Check | None:
     ]
     evidence = {"ended_before_deadline": set(map(type, deciding)) == {_BeforeDeadline}}
     reason = "no service was down or unhealthy without an explanation"
-    return Check(NAME, VALID, reason, evidence, observations=tuple(found))
+    return Assessment(NAME, [Finding.of(NAME, VALID, reason)], evidence, observations=tuple(found))
 
 
 def _unreplaced_children(case: Case) -> Iterator[Observation]:
@@ -139,7 +141,10 @@ def _with_deadline(
         return _BeforeDeadline.of(observation)
     elif observation.kind == RESTART and not is_in_fault:
         step = f"see in its log why it exited, or add --tolerate 'restarts{{{observation.subject}}}'"
-        return replace(observation, text=Advised(f"{observation.text} outside the faults", step))
+        message = Message(f"{observation.text} outside the faults", step)
+        return replace(
+            observation, text=message.sentence, next_step=observation.next_step or step, details=message.text
+        )
     else:
         return observation
     back_ns = min(_recovered_ns(case, accounting, observation, found), load_end_ns)

@@ -9,10 +9,12 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.redaction import redact
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.traffic import idle_pods
 from swarmproof.judge.traffic.reach import Reach, Reached
-from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
+from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Examined, plural
 from swarmproof.records.measurements.evidence import OTHERS, REDIRECTED
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.run_info import TargetInfo
@@ -42,7 +44,7 @@ class _Coverage:
         return [name for name, found in self.targets.items() if found == level]
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """Return None if nothing was observed, or if other checks report that there was no whole load."""
     if case.latency is None or not case.load_size:
         return None
@@ -62,13 +64,13 @@ def check(case: Case) -> Check | None:
         (found.gaps if doubt.is_gap else found.not_checked).append(doubt.sentence)
 
     if found.gaps:
-        verdict, reason = UNKNOWN, "; ".join(found.gaps)
+        finding = Finding.of(NAME, UNKNOWN, redact("; ".join(found.gaps)), next_step)
     elif loaded := found.named(Reached.YES):
-        verdict, reason = VALID, f"the load reached {', '.join(loaded)}"
+        finding = Finding.of(NAME, VALID, redact(f"the load reached {', '.join(loaded)}"))
     elif shared:
-        verdict, reason = VALID, f"the load went to a shared address of {', '.join(shared)}"
+        finding = Finding.of(NAME, VALID, redact(f"the load went to a shared address of {', '.join(shared)}"))
     elif case.traffic or pods or found.not_checked:
-        verdict, reason = NOT_APPLICABLE, "the way of the load could not be observed"
+        finding = Finding.of(NAME, NOT_APPLICABLE, "the way of the load could not be observed")
     else:
         return None
     evidence = {
@@ -78,9 +80,7 @@ def check(case: Case) -> Check | None:
         "other_destinations": list(map(redact, found.elsewhere)),
     }
     examined, not_checked = Examined(case.load_size, "requests"), tuple(map(redact, dict.fromkeys(found.not_checked)))
-    return Check(
-        NAME, verdict, redact(reason), evidence, examined=examined, not_checked=not_checked, next_step=next_step
-    )
+    return Assessment(NAME, [finding], evidence, examined=examined, not_checked=not_checked)
 
 
 def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _Coverage) -> None:

@@ -5,31 +5,34 @@ from dataclasses import replace
 from functools import partial
 
 from swarmproof.core.registry import PluginError
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checker import Asked, Checker, checker_of
+from swarmproof.judge.checker import Asked, Checker, checker_of, results_of_events, results_of_run
 from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
-from swarmproof.judge.gaps import lost_workers, of_other_writers, replaced_replies
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.gaps import with_lost_workers, with_other_writers, with_replaced_replies
 from swarmproof.judge.kinds import FAILED_CHECKER, UNREAD_DATA
+from swarmproof.judge.kinds.table import kind_of_check
 from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, plural
-from swarmproof.judge.weighing import Doubt, stating, weigh
+from swarmproof.judge.verdict import INVALID, UNKNOWN, plural
+from swarmproof.judge.weighing import doubt_pass
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.workloads import SPECS, installed
 
 
-def checks(case: Case, workload: str | None = None) -> list[Check]:
+def assess(case: Case, workload: str | None = None) -> list[Assessment]:
     """`workload`: one of `case.workloads`, but not the keys; by default all of those."""
     if workload is None:
-        return [check for one in case.workloads if one != KEYS for check in checks(case, one)]
+        return [check for one in case.workloads if one != KEYS for check in assess(case, one)]
     if workload not in case.workload_checks:
         case.workload_checks[workload] = _run_checker(case, workload)
     return list(case.workload_checks[workload])
 
 
-def _run_checker(case: Case, workload: str) -> list[Check]:
+def _run_checker(case: Case, workload: str) -> list[Assessment]:
     try:
         checker = checker_of(workload)
     except PluginError as error:
@@ -48,8 +51,8 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
     rest_of = partial(_rest_of, case, checker, asked)
     try:
         with SPECS.blaming(workload):
-            found = checker.check_run(case.events, asked)
-            doubted = [of_other_writers(check, case, workload, rest_of) for check in found]
+            found = results_of_run(checker, case.events, asked)
+            found = [with_other_writers(check, case, workload, rest_of) for check in found]
     except PluginError as error:
         return _failed(workload, str(error))
     except (HistoryError, TypeError, ValueError, AttributeError, OverflowError) as error:
@@ -59,50 +62,50 @@ def _run_checker(case: Case, workload: str) -> list[Check]:
         raise
     except Exception as error:  # a checker's bug must not cost the run its other checks and its report
         return _failed(workload, f"the checker failed: {error!r}")
-    of_run = [] if workload == LEDGER else list(replaced_replies(case))  # a ledger knows the status of each write
-    of_run += lost_workers(() if checker.handles_gaps else case.unsalvaged_workers)
-    return [
-        weigh(_explained(case, check, checker), [*doubts, *_unread(case, workload, check), *of_run])
-        for check, doubts in doubted
-    ]
+    found = [_unless_unread(case, workload, _explained(case, check, checker)) for check in found]
+    if workload != LEDGER:  # a ledger knows the status of each write
+        found = [with_replaced_replies(check, case) for check in found]
+    return found if checker.handles_gaps else [with_lost_workers(check, case.unsalvaged_workers) for check in found]
 
 
-def _failed(workload: str, why: str, next_step: str = "") -> list[Check]:
-    return [stating(Check(workload, UNKNOWN, why), kind=FAILED_CHECKER, next_step=next_step)]
+def _failed(workload: str, why: str, next_step: str = "") -> list[Assessment]:
+    finding = Finding(kind_of_check(workload).question, FAILED_CHECKER, "", UNKNOWN, why)
+    return [Assessment(workload, [finding.with_diagnosis(next_step)])]
 
 
-def _rest_of(case: Case, checker: Checker, asked: Asked, check: Check, names: Collection[str]) -> Check | None:
+def _rest_of(
+    case: Case, checker: Checker, asked: Asked, check: Assessment, names: Collection[str]
+) -> Assessment | None:
     """Repeat a violated check without these names. Transactions have no key, and cannot be checked in part."""
     events = case.events.others.get(checker.name, ())
     others = [event for event in events if event.key is not None and event.key not in names]
-    repeated = checker.check_events(others, asked) if others else []
+    repeated = results_of_events(checker, others, asked) if others else []
     return next((again for again in repeated if (again.name, again.verdict) == (check.name, INVALID)), None)
 
 
-def _unread(case: Case, workload: str, check: Check) -> list[Doubt]:
+def _unless_unread(case: Case, workload: str, check: Assessment) -> Assessment:
     """Only complete final reads establish "no lost writes". Checks that count losses account for that themselves."""
     establishing = installed()[workload].claims.get(NO_LOST_WRITES, ())
-    if check.name not in establishing or "acknowledged_writes" in check.evidence:
-        return []
+    if check.name not in establishing or check.writes.acknowledged is not None:
+        return check
     if claim_for(workload, case.stated) != NO_LOST_WRITES:
-        return []
+        return check
     was_read = any(event.final and event.status == OK for event in case.events.others.get(workload, ()))
     why = case.read_back.why_incomplete or ("" if was_read else "there was no final read")
-    return [Doubt(UNREAD_DATA, why)] if why else []
+    return doubt_pass(check, Finding.of(UNREAD_DATA, UNKNOWN, why)) if why else check
 
 
-def _explained(case: Case, check: Check, checker: Checker) -> Check:
+def _explained(case: Case, check: Assessment, checker: Checker) -> Assessment:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
     if checker.name == LEDGER:
         # A failover explains neither races nor duplicates, nor work that is late or was never started.
-        facts = check.evidence
-        is_loss = "race" not in facts and facts["lost"] and not (facts["follows"] or facts["within_s"])
-        return replace(check, explanation=explain_behind_application(case, f"{check.reason}.")) if is_loss else check
-    if check.verdict == INVALID and (lost := check.evidence.get("lost_writes")):
+        is_loss = check.writes.lacks_stored_entries
+        return check.with_explanation(explain_behind_application(case, f"{check.reason}.")) if is_loss else check
+    if check.verdict == INVALID and (lost := check.writes.lost):
         unit = check.examined.what.removesuffix("s") if check.examined else "acknowledged write"
-        least = "At least " if check.evidence.get("lost_at_least") else ""
+        least = "At least " if check.writes.is_lower_bound else ""
         gone = f"{least}{plural(lost, unit)} {'is' if lost == 1 else 'are'} gone."
-        check = replace(check, explanation=explain_gone(case, gone))
+        check = check.with_explanation(explain_gone(case, gone))
     if check.explanation is not None or check.counterexample is None:
         return check
-    return replace(check, explanation=explain_transactions(case, check.counterexample, checker.advice))
+    return check.with_explanation(explain_transactions(case, check.counterexample, checker.advice))

@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.judge.assessment import Assessment, WriteCounts
 from swarmproof.judge.case import Case
 from swarmproof.judge.contradictions import (
     ABORTED,
@@ -20,21 +21,22 @@ from swarmproof.judge.contradictions import (
     Contradiction,
 )
 from swarmproof.judge.counterexamples.explain import counterexample
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import APPEND, CAS, STATUS_FAIL, History, Ints
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, plural
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, plural
 
 NAME = "duplicates"
 
 
-def check(case: Case) -> Check:
+def assess(case: Case) -> Assessment:
     history = case.history
     writes = history.is_write & (history.status != STATUS_FAIL)
     appends = int(np.count_nonzero(writes & (history.kind == APPEND)))
     swaps = int(np.count_nonzero(writes & (history.kind == CAS)))
     if not appends and not swaps:
-        return Check(NAME, NOT_APPLICABLE, "no append or cas in this run: duplicates cannot be detected")
+        return Assessment.not_applicable(NAME, "no append or cas in this run: duplicates cannot be detected")
     examined = case.examined(writes & np.isin(history.kind, (APPEND, CAS)), "appends and cas")
-    answer = partial(Check, NAME, examined=examined)
+    answer = partial(Assessment, NAME, examined=examined)
     findings, twice = case.linearizability.lineage.findings, dict(_applied_twice(case))
     evidence: dict[str, Any] = {
         "appends": appends,
@@ -45,10 +47,17 @@ def check(case: Case) -> Check:
     }
     if twice:
         reason = f"a request was applied twice on {plural(len(twice), 'key')}"
-        return answer(INVALID, reason, evidence, counterexample(case, next(iter(twice))))
+        finding = Finding.of(NAME, INVALID, reason)
+        return answer(
+            [finding],
+            evidence,
+            counterexample(case, next(iter(twice))),
+            writes=WriteCounts(duplicated=sum(twice.values())),
+        )
     if not history.is_read.any():
-        return answer(UNKNOWN, "nothing was read, so duplicates could not be detected", evidence)
-    return answer(VALID, f"none of {plural(appends, 'append')} and {grouped(swaps)} cas was applied twice", evidence)
+        return answer([Finding.of(NAME, UNKNOWN, "nothing was read, so duplicates could not be detected")], evidence)
+    finding = Finding.of(NAME, VALID, f"none of {plural(appends, 'append')} and {grouped(swaps)} cas was applied twice")
+    return answer([finding], evidence)
 
 
 def _applied_twice(case: Case) -> Iterator[tuple[Contradiction, int]]:

@@ -10,11 +10,13 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.history import GET, NONE, STATUS_OK
 from swarmproof.judge.kinds import DIVERGED_NODES, INCOMPLETE_FINAL_STATE
-from swarmproof.judge.verdict import VALID, Check, plural
+from swarmproof.judge.verdict import VALID, plural
 from swarmproof.records.histories.events import TRANSACTION
 from swarmproof.records.histories.history import consumes, is_write
 from swarmproof.records.histories.operations import OK
@@ -32,7 +34,7 @@ class _Read(NamedTuple):
     value: Any
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """Return no check if there is nothing to report."""
     found: list[Observation] = []
     reads = {KEYS: _of_keys(case)}
@@ -47,7 +49,7 @@ def check(case: Case) -> Check | None:
         found += [Observation(INCOMPLETE_FINAL_STATE, "", text) for text in gaps]
     if not found:
         return None
-    return Check(NAME, VALID, "; ".join(one.text for one in found), observations=tuple(found))
+    return Assessment(NAME, [Finding.of(NAME, VALID, "; ".join(one.text for one in found))], observations=tuple(found))
 
 
 def _of_keys(case: Case) -> Iterator[_Read]:

@@ -9,15 +9,17 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.contradictions import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN
 from swarmproof.judge.counterexamples.explain import counterexample
 from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, STATUS_OK
 from swarmproof.judge.order.linearizability import Linearizability
 from swarmproof.judge.order.sequential import Sequential
 from swarmproof.judge.transactions.contention import Touched, contended
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Check, grouped, lasting, plural, share
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, plural, share
 
 NAME = "linearizability"
 
@@ -35,11 +37,12 @@ def stale_words(reads: int, oldest_ns: int) -> str:
     return f"{grouped(reads)} reads were stale, by up to {lasting(oldest_ns)}"
 
 
-def check(case: Case) -> Check:
+def assess(case: Case) -> Assessment:
     if not len(case.history):
         if case.expects_history():
-            return Check(NAME, UNKNOWN, "the store was loaded but the history is empty", next_step=_NO_OPERATION)
-        return Check(NAME, NOT_APPLICABLE, "no key-value operations in this run")
+            finding = Finding.of(NAME, UNKNOWN, "the store was loaded but the history is empty", _NO_OPERATION)
+            return Assessment(NAME, [finding])
+        return Assessment.not_applicable(NAME, "no key-value operations in this run")
     skipped = int(case.history.stale.sum())
     left_out = [f"the order of {plural(skipped, 'read')} that asked for possibly stale data"] if skipped else []
     if undecided := len(case.linearizability.unknown):
@@ -61,10 +64,10 @@ def _lacks_contention(case: Case) -> bool:
     return not contended(history.call, history.ret, done, writes, Touched([]))
 
 
-def _answer(case: Case) -> Check:
+def _answer(case: Case) -> Assessment:
     result = case.linearizability
     extent = f"{plural(result.operations, 'operation')} on {plural(len(case.history.keys), 'key')}"
-    found = check_of_search(case, NAME, result, "linearizable", extent)
+    found = assess_search(case, NAME, result, "linearizable", extent)
     methods = {"keys_by_version": len(result.by_version), "keys_searched": len(result.searched)}
     found.evidence = {"operations": result.operations} | found.evidence | methods
     if case.clock_errors_ns:
@@ -76,24 +79,25 @@ def _answer(case: Case) -> Check:
         oldest_ns = int(case.stale.age_ns.max())
         found.evidence |= {"stale_reads": len(case.stale), "oldest_stale_read_s": oldest_ns / NS_PER_S}
         found.brief = stale_words(len(case.stale), oldest_ns)
-        found.reason += f": {found.brief}"
-        found.explanation = explain_stale_reads(case)
+        found = found.reworded(f"{found.reason}: {found.brief}").with_explanation(explain_stale_reads(case))
     return found
 
 
-def check_of_search(case: Case, name: str, result: Linearizability | Sequential, model: str, if_valid: str) -> Check:
+def assess_search(case: Case, name: str, result: Linearizability | Sequential, model: str, if_valid: str) -> Assessment:
     """Return the verdict on the search for an order of each key under a consistency model."""
     keys = case.history.keys
     invalid, unknown = (tuple(keys[key] for key in sorted(found)) for found in (result.findings, result.unknown))
     evidence: dict[str, Any] = {"keys": len(keys), "invalid_keys": len(invalid), "unknown_keys": len(unknown)}
-    verdict, reason = VALID, f"{model}: {if_valid}"
+    finding = Finding.of(name, VALID, f"{model}: {if_valid}")
     if invalid:
-        evidence["kinds"] = sorted({finding.kind for finding in result.findings.values()})
+        evidence["kinds"] = sorted({found.kind for found in result.findings.values()})
         named = ", ".join(invalid[:_KEYS_NAMED]) + (", …" if len(invalid) > _KEYS_NAMED else "")
-        verdict, reason = INVALID, f"{share(len(invalid), len(keys), 'key')} not {model} ({named})"
+        finding = Finding.of(name, INVALID, f"{share(len(invalid), len(keys), 'key')} not {model} ({named})")
     elif unknown:
         first = f"{unknown[0]}: {result.unknown[min(result.unknown)]}"
-        verdict, reason = UNKNOWN, f"{len(unknown)} of {plural(len(keys), 'key')} could not be decided; {first}"
+        finding = Finding.of(
+            name, UNKNOWN, f"{len(unknown)} of {plural(len(keys), 'key')} could not be decided; {first}"
+        )
     elif not case.linearizability.operations:
-        return Check(name, UNKNOWN, "no key-value operation was answered", evidence, next_step=_NO_OPERATION)
-    return Check(name, verdict, reason, evidence, invalid_keys=invalid, unknown_keys=unknown)
+        finding = Finding.of(name, UNKNOWN, "no key-value operation was answered", _NO_OPERATION)
+    return Assessment(name, [finding], evidence, invalid_keys=invalid, unknown_keys=unknown)

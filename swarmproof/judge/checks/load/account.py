@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.holding import holding_classes
+from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
@@ -47,7 +47,7 @@ class ClassLoad:
         return {
             name: counts
             for name, counts in recorded.requests.items()
-            if name not in recorded.start_requests or not 0 < counts[OK] <= recorded.started
+            if not (counts[OK] and succeeded_only_at_start(recorded, name))
         }
 
     @property

@@ -6,6 +6,7 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import (
     ClassLoad,
@@ -19,8 +20,9 @@ from swarmproof.judge.checks.load.connections import connection_figures, observa
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.checks.load.nodes import Nodes
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
-from swarmproof.judge.verdict import VALID, Check, Examined, grouped, plural
+from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.load_account import EndCause
 from swarmproof.records.run.observations import Observation
@@ -40,7 +42,7 @@ _WHY_ENDED: Final = {
 }
 
 
-def check(case: Case) -> Check | None:
+def assess(case: Case) -> Assessment | None:
     """Return None for a run without an account, unless its other records show that load is missing."""
     if not case.info.load:
         return None
@@ -61,10 +63,10 @@ def check(case: Case) -> Check | None:
     if not (classes or observations):
         return None
     evidence = {"classes": [_figures(user_class) for user_class in classes], "workers": list(map(asdict, workers))}
-    return Check(
+    summary = describe_load(classes, workers, case.info.load) or "the run has no account of its users"
+    return Assessment(
         NAME,
-        VALID,
-        describe_load(classes, workers, case.info.load) or "the run has no account of its users",
+        [Finding.of(NAME, VALID, summary)],
         {**evidence, "node_names": nodes.names} if nodes.names else evidence,
         examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
         not_checked=(*_never_ran(classes), *nodes.unchecked()),

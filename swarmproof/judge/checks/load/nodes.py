@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad
@@ -82,7 +82,7 @@ class Nodes:
                 what += f"; only {leader} answered without errors (if it is the leader, define `leader_hint`)"
             yield self._observation(node, what)
 
-    def recovery_doubts(self) -> Iterator[tuple[float, str]]:
+    def recovery_doubts(self) -> Iterator[tuple[float, Message]]:
         """Yield for how long after a fault another node failed at least, if that ended only because the users left."""
         for node in self._abandoned():
             impacts = [impact for impact in self._case.impacts if impact.first <= node.failure_s]
@@ -92,7 +92,7 @@ class Nodes:
             found = self._observation(node, f"failed a request after over {int(after_s)} s, and served none afterwards")
             if not Accounting(self._case).explanation(found):
                 step = f"see that node's log; if its users may move on, add --tolerate 'failures{{{found.subject}}}'"
-                yield after_s, Advised(found.text, step)
+                yield after_s, Message(found.text, step)
 
     def unchecked(self) -> Iterator[str]:
         for node in self._requested:

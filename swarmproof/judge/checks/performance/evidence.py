@@ -8,6 +8,7 @@ import math
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from swarmproof.core.message import Message
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_hangs_may_fail
 from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
 from swarmproof.judge.checks.performance.measuring import Samples
@@ -45,6 +46,12 @@ class Measured(Protocol):
 
     @property
     def load(self) -> dict[str, Any]: ...
+
+
+def why_unproven(case: Measured, samples: Samples) -> Message | None:
+    """Return why a limit is unknown although these samples keep it; None if it passes."""
+    unended = why_undecided(case, samples.limit)
+    return Message(unended) if unended else why_values_are_missing(samples)
 
 
 def why_undecided(case: Measured, limit: Limit) -> str:
@@ -92,20 +99,21 @@ def _tolerated_s(case: Measured, limit: Limit, period_s: float) -> float:
     return (1 - (limit.percent or 99.0) / 100) * users * period_s
 
 
-def why_values_are_missing(samples: Samples) -> str:
-    """Return why a limit is unknown; "" if it holds even if every missing value of a stream, group or call is bad."""
+def why_values_are_missing(samples: Samples) -> Message | None:
+    """Return why a limit is unknown; None if it holds even if every missing value of a stream, group or call is bad."""
     limit, info = samples.limit, samples.info
     if info and limit.metric == "fail_ratio":
         # Hanging blocks are recorded when the load ends, so only the last window has them.
         from_s = int(samples.store.span().end_s) - limit.window_s if limit.window_s else 0
         last = samples.within(*((max(start, from_s), end) for start, end in samples.stretches))
-        return why_hangs_may_fail(info, last.values, limit.holds)
+        why = why_hangs_may_fail(info, last.values, limit.holds)
+        return Message(why) if why else None
     if info and limit.bounds_waits and (missing := missing_values(samples.store, info.name, limit.value)):
         allowed = 1 - (limit.percent or 100.0) / 100
         for window in samples.windows():
             count, values = window.total_of(missing), window.values.complete
             if count and values.above(limit.value).count + count > allowed * (values.count + count):
-                return f"{plural(count, 'value')} could not be measured, {WHY_MISSING}"
+                return Message(f"{plural(count, 'value')} could not be measured, {WHY_MISSING}")
     return why_raised_calls_may_miss(samples)
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo, Values
@@ -74,20 +74,20 @@ def remedy_for_unmeasured(store: LatencyStore, wanted: str | None) -> str:
     return f"write a whole name, such as {{{longer[0]}}}" if longer else "limit a name and a period that the run has"
 
 
-def why_ambiguous(operations: Sequence[str], wanted: str) -> str:
-    """Ask for the method if requests with several methods have this name; else return ""."""
+def why_ambiguous(operations: Sequence[str], wanted: str) -> Message | None:
+    """Ask for the method if requests with several methods have this name; else return None."""
     found = _matching(operations, wanted)
     choices = " or ".join(f"{{{name}}}" for name in found)
-    return (
-        Advised(f"{bare_name(wanted)} was requested with several methods", f"write {choices}") if len(found) > 1 else ""
-    )
+    if len(found) < 2:
+        return None
+    return Message(f"{bare_name(wanted)} was requested with several methods", f"write {choices}")
 
 
-def why_merged(wanted: str | None) -> str:
-    """Return why a limit on a redacted name cannot pass; "" for any other name."""
+def why_merged(wanted: str | None) -> Message | None:
+    """Return why a limit on a redacted name cannot pass; None for any other name."""
     if HIDDEN not in (wanted or ""):
-        return ""
-    return Advised(
+        return None
+    return Message(
         "a part of its name was hidden as a secret, so the figure may be that of several names, or of another one",
         "give the request (with name=), group or metric a name without that part",
     )
@@ -111,22 +111,22 @@ def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float]
     return f"{count} of its blocks had neither completed nor failed after up to {hung.maximum:.1f} s"
 
 
-def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str) -> str:
-    """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; "" if it can."""
+def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str) -> Message | None:
+    """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; None if it can."""
     requests = _matching(store.operations(), wanted)
     if requests and info.kind not in BUILT_IN:
-        return Advised(
+        return Message(
             f"{wanted} names both a {info.kind} and the request {requests[0]}",
             f"write {{{METRIC_PREFIX}{wanted}}} or {{{REQUEST_PREFIX}{wanted}}}",
         )
     if info.name in store.metrics.incomplete:
-        return Advised(
+        return Message(
             f"values of {info.name} were dropped, because the script has too many metrics", "use fewer names"
         )
     if info.is_mixed:
-        return f"{info.name} was recorded with different units or kinds"
+        return Message(f"{info.name} was recorded with different units or kinds")
     if figure == "sum" and info.kind != METRIC:
-        return Advised("only a Metric has a sum", f"limit the mean or the count of {info.name}")
+        return Message("only a Metric has a sum", f"limit the mean or the count of {info.name}")
     if figure == "unknown_ratio" or (figure == "fail_ratio" and info.kind != GROUP):
-        return Advised(f"{info.name} has no {figure}", "limit that of its requests")
-    return ""
+        return Message(f"{info.name} has no {figure}", "limit that of its requests")
+    return None

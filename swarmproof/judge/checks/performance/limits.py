@@ -17,7 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from swarmproof.core.advice import prefixed
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.judge.checks.performance.limit_names import find_metric, name_note
 from swarmproof.records.durations import UNITS_S, parse_duration_s
@@ -153,14 +153,14 @@ class Result(NamedTuple):
 
     measured: float | None
     holds: bool | None
-    text: str
+    message: Message
     #: For a limit that holds: why that shows little, as the rest of a sentence, and a line for `not_checked`.
     weakness: str = ""
     omission: str = ""
 
     @classmethod
-    def unknown(cls, limit: Limit, why: str, measured: float | None = None) -> "Result":
-        return cls(measured, None, prefixed(f"{limit.left} is unknown: ", why))
+    def unknown(cls, limit: Limit, why: Message, measured: float | None = None) -> "Result":
+        return cls(measured, None, why.with_prefix(f"{limit.left} is unknown: "))
 
 
 def read_limit(left: str, right: str) -> Limit:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_ambiguous, why_unusable
 from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
 from swarmproof.records.durations import UNITS_S
@@ -190,38 +190,38 @@ def _sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | No
             yield last - window_s + min(1, round(load.overlap_s(last, end))), end
 
 
-def why_inapplicable(store: LatencyStore, limit: Limit) -> str:
-    """Return why a limit does not fit what its name turned out to be in this run, with a remedy; "" if it fits."""
+def why_inapplicable(store: LatencyStore, limit: Limit) -> Message | None:
+    """Return why a limit does not fit what its name turned out to be in this run, with a remedy; None if it fits."""
     if limit.operation is None or limit.metric == MEMORY:
-        return ""
+        return None
     if (info := find_metric(store, limit.operation)) is None:
         is_request = find_request(store, limit.operation) is not None
         if is_request and limit.value < 0:
-            return "a response time is never negative"
+            return Message("a response time is never negative")
         if is_request and limit.metric == "sum":
-            return "only a Metric has a sum; count gives the number of requests"
+            return Message("only a Metric has a sum; count gives the number of requests")
         return why_ambiguous(store.operations(), limit.operation)
     if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
         return why or _why_rate_is_ambiguous(limit, info)
     if info.is_time and limit.unit not in UNITS_S:
-        return Advised(
+        return Message(
             f"{info.name} is a time", f"give the limit a unit, such as {limit.value:g}ms or {limit.value:g}s"
         )
     if not info.is_time and limit.unit is not None:
-        return Advised(
+        return Message(
             f"{info.name} is not a time", 'write the limit without a unit, or give the Metric one, such as unit="ms"'
         )
-    return ""
+    return None
 
 
-def _why_rate_is_ambiguous(limit: Limit, info: MetricInfo) -> str:
+def _why_rate_is_ambiguous(limit: Limit, info: MetricInfo) -> Message | None:
     """Ask for a unit if the limit could mean the share of ones among zeros and ones, as `rate` does in k6."""
     if limit.metric != "rate" or limit.unit is not None or limit.value > 1 or info.is_time:
-        return ""
+        return None
     values = info.totals[COMPLETE].distribution()
     if values.minimum < 0 or values.maximum > 1 or values.sum != values.above(0).count:
-        return ""
+        return None
     if values.count and limit.holds(values.mean) and (values.minimum == 1 or limit.value == 0):
-        return ""  # a counter, or a test for any value at all, that would also pass as a share
+        return None  # a counter, or a test for any value at all, that would also pass as a share
     bound = f"{{{limit.operation}}} {limit.sign} {limit.value:g}"
-    return f"write 'mean{bound}' for the share of ones, or 'rate{bound}/s' for the values per second"
+    return Message(f"write 'mean{bound}' for the share of ones, or 'rate{bound}/s' for the values per second")

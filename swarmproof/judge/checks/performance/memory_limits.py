@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from swarmproof.core.message import Message
 from swarmproof.judge.checks.performance.limits import Limit, Result
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader
 from swarmproof.records.run.run_info import MemberInfo
@@ -45,18 +46,18 @@ def evaluate_memory(case: "Case", limit: Limit) -> Result:
         if limit.operation in (target.name, member.name)
     ]
     if not instances:
-        return Result(None, False, f"{limit.left} was not measured: no plan has started such a service")
+        return Result(None, False, Message(f"{limit.left} was not measured: no plan has started such a service"))
     if why := _read_samples(case, instances):
-        return Result.unknown(limit, why)
+        return Result.unknown(limit, Message(why))
     peak_bytes = limit.worst([instance.peak_bytes for instance in instances])
     holds = limit.holds(peak_bytes)
     if holds == limit.is_upper or not peak_bytes:
         for instance in instances:
             if instance.gap_s or not instance.peak_bytes:
                 when = f"for {instance.gap_s:.0f} s of" if instance.peak_bytes else "during"
-                return Result.unknown(limit, f"the memory of {instance.name} was not sampled {when} the load")
+                return Result.unknown(limit, Message(f"the memory of {instance.name} was not sampled {when} the load"))
     worst = next(instance.name for instance in instances if instance.peak_bytes == peak_bytes)
-    return Result(peak_bytes, holds, limit.show(peak_bytes) + (f" ({worst})" if len(instances) > 1 else ""))
+    return Result(peak_bytes, holds, Message(limit.show(peak_bytes) + (f" ({worst})" if len(instances) > 1 else "")))
 
 
 def _read_samples(case: "Case", instances: list[_Instance]) -> str:

@@ -1,5 +1,6 @@
 """Evaluates `recovery < 3s`: the longest recovery time, after a fault or from an unplanned outage."""
 
+from swarmproof.core.message import Message
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.liveness import doubts_of_writes
 from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, why_script_may_miss
@@ -18,16 +19,16 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
         return Result.unknown(limit, why, at_most_s)
     if at_least_s is not None and limit.holds(at_least_s) != holds:
         took = f"at least {at_least_s:.2f}" if at_most_s is None else f"between {at_least_s:.2f} and {at_most_s:.2f}"
-        return Result.unknown(limit, f"it took {took} s, and no request shows more", at_most_s)
+        return Result.unknown(limit, Message(f"it took {took} s, and no request shows more"), at_most_s)
     text = (limit.left if at_most_s is None else limit.show(at_most_s)) + remark
     if not holds:
-        return Result(at_most_s, False, text)
+        return Result(at_most_s, False, Message(text))
     named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
     nodes = Nodes(case, classes_of(case.latency) if case.latency else [])
     doubts = [*doubts_of(case, named | limited_failures), *doubts_of_writes(case), *nodes.recovery_doubts()]
-    doubt_s, doubt = max(doubts, default=(0.0, ""))
+    doubt_s, doubt = max(doubts, key=lambda entry: (entry[0], entry[1].text)) if doubts else (0.0, None)
     if doubt and limit.is_upper and not limit.holds(doubt_s):
         return Result.unknown(limit, doubt, at_most_s)
     # Any such limit demands a recovery, so only a doubtful unit is pointed out.
     why = why_beyond_the_run(limit, case.latency) if case.latency and limit.unit in UNIT_HINTS else misfit(limit)
-    return Result(at_most_s, True, text, why and f"may have a wrong unit: {why}")
+    return Result(at_most_s, True, Message(text), why and f"may have a wrong unit: {why}")

@@ -9,25 +9,25 @@ A locustfile may have limits of its own: Locust's way to tell is `environment.pr
 
 import math
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.core.advice import Advised
-from swarmproof.core.advice import joined as joined_texts
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits
 from swarmproof.judge.checks.performance.evidence import (
     outnumbered_waits,
-    why_undecided,
-    why_values_are_missing,
+    why_unproven,
     why_weak,
 )
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends
+from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
-from swarmproof.judge.verdict import MISSED, NOT_APPLICABLE, UNKNOWN, VALID, Check, Examined, plural
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, plural
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
@@ -41,13 +41,13 @@ NAME = "thresholds"
 _OWN = "the locustfile's own"
 
 
-def check(case: "Case") -> Check:
+def assess(case: "Case") -> Assessment:
     table, load, store = case.info.all_thresholds, case.info.load, case.latency or LatencyStore()
     results: list[tuple[str, Result]] = []  # no table: different names can read the same after redaction
     skipped, weak, notes, of_recovery = [], [], [], []
     for (left, right), limit in zip(table.items(), limits.stored_limits(table), strict=True):
         if not isinstance(limit, Limit):
-            results.append((f"{left.strip()} {right}", Result(None, False, str(limit))))
+            results.append((f"{left.strip()} {right}", Result(None, False, Message(str(limit)))))
         elif _was_stopped_before_its_fault(case, limit):
             skipped.append(f"threshold {limit.left}: the run was stopped before any fault")
         else:
@@ -60,35 +60,40 @@ def check(case: "Case") -> Check:
     if code := load.chosen_exit_code:
         text = f"the locustfile failed the test: it set exit code {code}"
         step = "see in the script's output and code why it set process_exit_code"
-        results.append((_OWN, Result(code, False, Advised(text, step, in_full=text))))
+        results.append((_OWN, Result(code, False, Message(text, step, details=text))))
     omitted = (*skipped, *(result.omission for _, result in results if result.omission))
     if not results:
-        return Check(NAME, NOT_APPLICABLE, "; ".join(skipped) or "the plan has no thresholds", not_checked=omitted)
+        return Assessment.not_applicable(NAME, "; ".join(skipped) or "the plan has no thresholds", not_checked=omitted)
 
-    missed = [result.text for _, result in results if result.holds is False]
-    rows = [{"limit": name, "measured": row.measured, "holds": row.holds, "text": row.text} for name, row in results]
+    failed = [result for _, result in results if not result.holds]
+    kind = RECOVERY_LIMIT if failed and all(result in of_recovery for result in failed) else NAME
+    missed = [Finding.from_message(kind, MISSED, result.message) for result in failed if result.holds is False]
+    rows = [
+        {"limit": name, "measured": row.measured, "holds": row.holds, "text": row.message.text} for name, row in results
+    ]
     evidence: dict[str, Any] = {"limits": len(rows), "missed": len(missed), "results": rows}
     if load.aborted:
         evidence["aborted"] = load.aborted
-        missed.append(f"the run was aborted because {load.aborted}")
+        missed.append(Finding.of(kind, MISSED, f"the run was aborted because {load.aborted}"))
     if missed:
-        verdict, reason = MISSED, f"{evidence['missed'] or 1} of {len(rows)} thresholds failed: {'; '.join(missed)}"
-        first = joined_texts(missed)
-        reason = Advised(first.sentence, first.next_step, in_full=reason)
-    elif undecided := [result.text for _, result in results if result.holds is None]:
-        verdict, reason = UNKNOWN, joined_texts(undecided)
+        finding, counted = summarize(missed), f"{evidence['missed'] or 1} of {len(rows)} thresholds failed"
+        finding = replace(finding, details=f"{counted}: {finding.details}")
+    elif failed:
+        finding = summarize([Finding.from_message(kind, UNKNOWN, result.message) for result in failed])
     else:
-        verdict, reason = VALID, f"{len(rows)} of {len(rows)} thresholds passed{''.join(dict.fromkeys(notes))}"
+        finding = Finding.of(
+            NAME, VALID, f"{len(rows)} of {len(rows)} thresholds passed{''.join(dict.fromkeys(notes))}"
+        )
+    if kind == RECOVERY_LIMIT:
+        finding = _with_missing_failover(case, finding)
     examined = Examined(sum(store.measured().outcomes()[:3]), "requests")
-    found = Check(NAME, verdict, reason, evidence, examined=examined, not_checked=omitted, observations=tuple(weak))
-    failed = [result for _, result in results if not result.holds]
-    if not failed or any(row not in of_recovery for row in failed):
-        return found
+    return Assessment(NAME, [finding], evidence, examined=examined, not_checked=omitted, observations=tuple(weak))
+
+
+def _with_missing_failover(case: "Case", finding: Finding) -> Finding:
     from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover  # Locust does not need it
 
-    if faults_without_failover(case):
-        return stating(found, kind=RECOVERY_LIMIT, next_step=USE_ALL_NODES)
-    return stating(found, kind=RECOVERY_LIMIT)
+    return finding.with_diagnosis(USE_ALL_NODES) if faults_without_failover(case) else finding
 
 
 def _was_stopped_before_its_fault(case: "Case", limit: Limit) -> bool:
@@ -123,9 +128,9 @@ def limits_of(facts: dict[str, Any]) -> dict[str, str]:
 
 def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:
     """The measured value, whether it keeps the limit, and one line of text. Errors: ThresholdError."""
-    measured, holds, text, *_ = _result_of(case, limit := limits.parse(left, right))
+    measured, holds, message, *_ = _result_of(case, limit := limits.parse(left, right))
     is_misleading = holds is None and measured is not None and limit.holds(measured)
-    return None if is_misleading else measured, bool(holds), text
+    return None if is_misleading else measured, bool(holds), message.text
 
 
 def _result_of(case: "Case", limit: Limit) -> Result:
@@ -149,15 +154,17 @@ def _result_of(case: "Case", limit: Limit) -> Result:
         return Result.unknown(limit, why)
     if samples is None or measured is None:
         text = f"{limit.left} was not measured{names.name_note(whole, name)}{remarks}"
-        return Result(None, False, Advised(text, names.remedy_for_unmeasured(whole, name), in_full=text))
+        return Result(None, False, Message(text, names.remedy_for_unmeasured(whole, name), details=text))
     text = limit.show(measured, whole) + remarks
     if not limit.holds(measured):
-        return Result(measured, False, text)
+        return Result(measured, False, Message(text))
     if (blocked_s := _unreported_wait_s(case, samples)) > measured and not limit.holds(blocked_s):
-        return Result(blocked_s, False, f"{limit.show(blocked_s, whole)} (a user was still waiting in its client)")
-    if why := names.why_merged(name) or why_undecided(case, limit) or why_values_are_missing(samples):
+        return Result(
+            blocked_s, False, Message(f"{limit.show(blocked_s, whole)} (a user was still waiting in its client)")
+        )
+    if why := names.why_merged(name) or why_unproven(case, samples):
         return Result.unknown(limit, why, measured)
-    return Result(measured, True, text, why_weak(samples, whole), outnumbered_waits(case, samples))
+    return Result(measured, True, Message(text), why_weak(samples, whole), outnumbered_waits(case, samples))
 
 
 def _unreported_wait_s(case: "Case", samples: Samples) -> float:

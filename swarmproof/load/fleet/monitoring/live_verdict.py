@@ -133,7 +133,7 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
             continue
         measured = _measured(live, limit)
         if why := why_inapplicable(live.store, limit):
-            yield "threshold", UNKNOWN, f"{limit}: {why}"
+            yield "threshold", UNKNOWN, f"{limit}: {why.text}"
         elif measured is None:
             yield "threshold", LATER, str(limit)
         else:

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE
-from swarmproof.judge.checks.performance.evidence import why_undecided, why_values_are_missing
+from swarmproof.judge.checks.performance.evidence import why_unproven
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
@@ -135,13 +135,9 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     counted = list(step.breaches)
     for limit in goal.limits if not step.breaches else ():
         samples = Samples.of(store, limit, [(start, window.until)], span)
-        if (
-            samples
-            and limit.bounds_waits
-            and (why := why_undecided(contents, limit) or why_values_are_missing(samples))
-        ):
-            step.breaches.append(Breach(name_of(limit), why))
-    unfit = (f"{limit}: {why}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
+        if samples and limit.bounds_waits and (why := why_unproven(contents, samples)):
+            step.breaches.append(Breach(name_of(limit), why.text))
+    unfit = (f"{limit}: {why.text}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
     step.doubt = next(unfit, step.doubt)
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}

@@ -111,7 +111,8 @@ class Window:
         """
         for limit in goal.limits:
             if (value := self.measure(limit)) is None and needs_samples:
-                why = why_inapplicable(self.store, limit) or "no such request ended, and no such metric has a value"
+                problem = why_inapplicable(self.store, limit)
+                why = problem.text if problem else "no such request ended, and no such metric has a value"
                 yield Breach(name_of(limit), f"{limit.left} was not measured: {why}")
             elif value is not None and not limit.holds(value):
                 yield Breach(name_of(limit), limit.show(value, self.store))

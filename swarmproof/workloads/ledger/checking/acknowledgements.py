@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.protocols.grpc import Code
@@ -35,7 +35,7 @@ def nothing_acknowledged(audit: Audit) -> Iterator[Uncertainty]:
     if ACKNOWLEDGED in audit.outcomes or audit.step_counts.get("changes") or audit.step_counts.get("deletions"):
         return
     if leader := audit.ledger.follows:
-        why = audit.obstacle or audit.leader_gap or f"nothing was found in {leader}, so nothing had to follow"
+        why = audit.obstacle or audit.leader_gap or Message(f"nothing was found in {leader}, so nothing had to follow")
     else:
         why = why_unacknowledged(audit.writes)
     yield Uncertainty(Cause.NOTHING_ACKNOWLEDGED, why)
@@ -51,26 +51,26 @@ def advice_for(status: int | None, login_variables: Sequence[str] = ()) -> str:
     return _SEE_LOG if status >= 500 else "compare the request with what the application expects"
 
 
-def why_unacknowledged(writes: Writes, login_variables: Sequence[str] = ()) -> str:
+def why_unacknowledged(writes: Writes, login_variables: Sequence[str] = ()) -> Message:
     if not writes.refs:
-        return Advised("no write was recorded", "wrap the requests in the ledger's write()")
+        return Message("no write was recorded", "wrap the requests in the ledger's write()")
     indeterminate, refused = (grouped(writes.outcomes.count(outcome)) for outcome in (INDETERMINATE, REFUSED))
     text = f"no write was acknowledged ({indeterminate} indeterminate, {refused} refused), for example"
     for row, ref in enumerate(writes.refs):
         trace = writes.trace(row)
         if writes.causes.get(ref) in _UNDECIDED_OUTSIDE_FAULTS or not (trace.has_failure or trace.exception):
-            return prefixed(f"{text} ", trace.advice())
+            return trace.advice().with_prefix(f"{text} ")
     endings = [tuple(last.status for last in writes.trace(row).attempts[-1:]) for row in range(len(writes.refs))]
     usual = writes.trace(endings.index(Counter(endings).most_common(1)[0][0]))
     if not usual.has_failure:  # the script raised
-        return f"{text} {usual}"
+        return Message(f"{text} {usual}")
     last = usual.attempts[-1]
     step = _SEE_LOG if last.answer and not last.status else advice_for(last.status, login_variables)
-    return Advised(f"{text} {usual}", step)
+    return Message(f"{text} {usual}", step)
 
 
 def undecided_writes(audit: Audit) -> Iterator[Uncertainty]:
-    """Uncertainty the missing writes that may or may not have been acknowledged, and likewise the existing refused ones."""
+    """Doubt the missing writes that may or may not have been acknowledged, and the existing refused ones."""
     writes, counted = audit.writes, audit.tally
     if audit.leader or counted is None:
         return
@@ -83,11 +83,11 @@ def undecided_writes(audit: Audit) -> Iterator[Uncertainty]:
     ]
     if traces:
         text = f"{plural(len(traces), 'missing write')} may be lost: only the script can tell the outcome of"
-        yield Uncertainty(Cause.UNDECIDED, prefixed(f"{text} ", traces[0].advice()), doubtful)
+        yield Uncertainty(Cause.UNDECIDED, traces[0].advice().with_prefix(f"{text} "), doubtful)
     refused = {ref for ref, cause in writes.causes.items() if cause in (records.REFUSED_LAST, records.CONTRADICTED)}
     if refused and (rows := [row for row, ref in enumerate(writes.refs) if ref in refused and counted.copies[row]]):
         text = f"{plural(len(rows), 'existing write')} may have been refused, for example"
-        yield Uncertainty(Cause.UNDECIDED, prefixed(f"{text} ", writes.trace(rows[0]).advice()))
+        yield Uncertainty(Cause.UNDECIDED, writes.trace(rows[0]).advice().with_prefix(f"{text} "))
 
 
 def _doubtful_losses(writes: Writes, lost: list[Discrepancy], is_found: Bools) -> list[Discrepancy]:

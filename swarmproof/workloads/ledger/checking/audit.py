@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
@@ -33,7 +33,7 @@ class Audit:
         ledgers: Mapping[str, LedgerHistory],
         asked: Asked,
         leader: "Audit | None" = None,
-        leader_gap: str = "",
+        leader_gap: Message | None = None,
     ) -> None:
         self.name, self.asked, self.leader, self.leader_gap = name, asked, leader, leader_gap
         self.ledger = ledger = ledgers[name]
@@ -68,33 +68,36 @@ class Audit:
             outcomes[deleted] = np.minimum(outcomes[deleted], leader.outcomes[deleted])
         return outcomes
 
-    def _obstacle(self) -> str:
+    def _obstacle(self) -> Message | None:
         ledger, refs, asked = self.ledger, self.ledger.writes.refs, self.asked
         if ledger.follows and not (self.leader and self.leader.tally):
-            return f"it follows {ledger.follows}, which could not be checked"
+            return Message(f"it follows {ledger.follows}, which could not be checked")
         if len(set(refs)) < len(refs):
-            return f"the ref {Counter(refs).most_common(1)[0][0]!r} was used for several writes"
+            return Message(f"the ref {Counter(refs).most_common(1)[0][0]!r} was used for several writes")
         # A correct reader finds nothing if the run has separated the folder that it reads from the one that is written.
         if ledger.read_problem is ReadProblem.PROOF_FAILED and asked.split_folders:
-            return Advised(
+            detail = ledger.problem_detail.text if ledger.problem_detail else ""
+            return Message(
                 f"the reader was not proved, possibly because swarmproof split a folder: {asked.split_folders[0]}",
-                f"mount the outer folder in both services; otherwise: {ledger.problem_detail}",
+                f"mount the outer folder in both services; otherwise: {detail}",
             )
         if asked.lost_workers and not ledger.problem and any(step.kind != SAW for step in self.steps):
-            return f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes, which may be edits"
+            return Message(
+                f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes, which may be edits"
+            )
         return ledger.problem
 
-    def _compare(self) -> str:
+    def _compare(self) -> Message | None:
         """Compute the discrepancies, or return why that is impossible."""
         if (read := self.ledger.read) is None:
-            return ReadProblem.NOT_READ.describe("")
+            return ReadProblem.NOT_READ.describe()
         entries, required, released = self.entries, self.outcomes.copy(), []
         if not self.leader or self.how.has_values:  # an entry that may have been deleted need not exist
             released = entries.rows[entries.having(entries.deletions()) & (entries.rows >= 0)].tolist()
             required[released] = np.maximum(required[released], INDETERMINATE)
         counted = replace(tally(self.writes, required, read), released=released)
         if counted.is_ambiguous:
-            return Advised("the reader's values match both refs and ids", "use refs that cannot be mistaken for ids")
+            return Message("the reader's values match both refs and ids", "use refs that cannot be mistaken for ids")
         self.tally, final = counted, read.as_step()
         for kind, mask in zip(WRITE_KINDS, (counted.lost, counted.duplicated, counted.refused_present), strict=True):
             rows = np.flatnonzero(mask)
@@ -104,7 +107,7 @@ class Audit:
         if self.how.has_values or (self.entries and not self.leader):
             self.edits = EntryAudit(self.entries, self.writes, self.ledger, counted, self.asked)
             self.discrepancies |= self.edits.discrepancies
-        return ""
+        return None
 
     def _orphans(self) -> "Orphans":
         leader = self.leader

@@ -7,17 +7,18 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from swarmproof.core.features import FEATURES
-from swarmproof.judge.checker import Asked, Checker
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.checker import Asked, Checker, results_of
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
-from swarmproof.judge.verdict import Check
 from swarmproof.records.histories.ledgers import DECLARE, PROOF
 from swarmproof.workloads.ledger.checking import acknowledgements, doubts
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.discrepancies import Cause, Conclusion, Uncertainty, conclude
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
-from swarmproof.workloads.ledger.checking.summary import as_check, with_finding
+from swarmproof.workloads.ledger.checking.summary import assess_ledger
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
 
 
@@ -27,41 +28,40 @@ class ResourceChecker:
 
     doubts: Callable[[Audit], Iterator[Uncertainty]]
     #: Returns the ledger's check with its amendments, followed by further ones.
-    checks: Callable[[Audit, Conclusion, Check], list[Check]]
+    checks: Callable[[Audit, Conclusion, Assessment], list[Assessment]]
 
 
 class LedgerChecker(Checker):
     signs = (DECLARE, PROOF)
     handles_gaps = True
 
-    def check(self, events: Sequence[Event], asked: Asked) -> list[Check]:
-        return check_ledgers(ledgers_in(events), asked)
+    def assess(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
+        return assess_ledgers(ledgers_in(events), asked)
 
-    def check_events(self, events: Sequence[Event], asked: Asked) -> list[Check]:
+    def assess_events(self, events: Sequence[Event], asked: Asked) -> list[Assessment]:
         if asked.start_ns is None:
             asked = replace(asked, start_ns=min((event.call_ns for event in events), default=0))
-        return self.check(events, asked)
+        return results_of(self, events, asked)
 
-    def check_run(self, events: RunEvents, asked: Asked) -> list[Check]:
+    def assess_run(self, events: RunEvents, asked: Asked) -> list[Assessment]:
         listed = events.others.get(self.name)
-        return self.check(listed, asked) if listed else check_ledgers(events.packed, asked)
+        return results_of(self, listed, asked) if listed else assess_ledgers(events.packed, asked)
 
 
 @without_gc()
-def check_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Check]:
+def assess_ledgers(ledgers: Mapping[str, LedgerHistory], asked: Asked) -> list[Assessment]:
     """A ledger comes after the one that it follows."""
-    leaders: dict[str | None, tuple[Audit, str]] = {}
-    checks: list[Check] = []
+    leaders: dict[str | None, tuple[Audit, Message | None]] = {}
+    checks: list[Assessment] = []
     waiting = dict(ledgers)
     while waiting:
         name = min(waiting, key=lambda name: waiting[name].follows in waiting)
-        audit = Audit(name, ledgers, asked, *leaders.get(waiting.pop(name).follows, (None, "")))
+        audit = Audit(name, ledgers, asked, *leaders.get(waiting.pop(name).follows, (None, None)))
         resource: ResourceChecker | None = FEATURES["resource-checker"] if audit.ledger.resource else None
         conclusion = conclude(audit.discrepancies, _doubts_about(audit, resource))
         leaders[name] = audit, conclusion.gap
-        check = as_check(audit, conclusion)
-        check, *races = resource.checks(audit, conclusion, check) if resource else [check]
-        checks += [with_finding(audit, conclusion, check), *races]
+        check = assess_ledger(audit, conclusion)
+        checks += resource.checks(audit, conclusion, check) if resource else [check]
     return checks
 
 
@@ -70,7 +70,7 @@ def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Un
     if resource:
         yield from resource.doubts(audit)
     yield from acknowledgements.nothing_acknowledged(audit)
-    if audit.tally is None:
+    if audit.obstacle:
         yield Uncertainty(Cause.NOT_COMPARABLE, audit.obstacle)
         return
     yield from doubts.incomplete_records(audit)

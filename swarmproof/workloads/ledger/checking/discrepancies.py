@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 from typing import Final, NamedTuple
 
+from swarmproof.core.message import Message
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.workloads.ledger.history import Step
 
@@ -66,7 +67,7 @@ class Uncertainty(NamedTuple):
 
     cause: Cause
     #: What is in doubt, and what the user can do about it.
-    text: str
+    message: Message
     #: Those that prove nothing because of it.
     discrepancies: Collection[Discrepancy] = ()
 
@@ -79,9 +80,14 @@ class Conclusion(NamedTuple):
     doubts: Sequence[Uncertainty]
 
     @property
-    def gap(self) -> str:
-        """Why there may be more violations than were proven, or ""."""
-        return next((doubt.text for doubt in self.doubts if doubt.cause not in _LEAVE_COUNTS_EXACT), "")
+    def gap(self) -> Message | None:
+        """Why there may be more violations than were proven, if there may."""
+        return next((doubt.message for doubt in self.doubts if doubt.cause not in _LEAVE_COUNTS_EXACT), None)
+
+    @property
+    def violated(self) -> set[str]:
+        """The kinds of discrepancy that make the check INVALID."""
+        return {kind for kind, found in self.proven.items() if found and kind != STALE_READS}
 
     def doubt(self, cause: Cause) -> Uncertainty | None:
         return next((doubt for doubt in self.doubts if doubt.cause is cause), None)

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import CHANGE, SAW
@@ -29,13 +29,13 @@ def incomplete_records(audit: Audit) -> Iterator[Uncertainty]:
     """The final read cannot be matched with a write that is unrecorded, has no id, or came after it."""
     assert audit.tally is not None
     if workers := audit.asked.lost_workers:
-        yield Uncertainty(Cause.LOST_WORKER, f"{plural(len(workers), 'worker')} died with unrecorded writes")
+        yield Uncertainty(Cause.LOST_WORKER, Message(f"{plural(len(workers), 'worker')} died with unrecorded writes"))
     if count := int((audit.tally.missing & ~audit.tally.visible).sum()):
         text = f"the reader uses ids, but none was assigned to {plural(count, 'write')} that must exist"
-        yield Uncertainty(Cause.WITHOUT_ID, text)
+        yield Uncertainty(Cause.WITHOUT_ID, Message(text))
     if not audit.leader and (late := [lost for lost in audit.of(LOST) if lost.step.return_ns >= lost.read.call_ns]):
         text = f"the final read began before the acknowledgement of {plural(len(late), 'missing write')}"
-        yield Uncertainty(Cause.EARLY_READ, text, late)
+        yield Uncertainty(Cause.EARLY_READ, Message(text), late)
 
 
 def of_leader(audit: Audit) -> Iterator[Uncertainty]:
@@ -48,7 +48,7 @@ def of_leader(audit: Audit) -> Iterator[Uncertainty]:
     how, count = leader.how, audit.orphans.without_id
     if how.unmatched is not None and count > (room := how.foreign if how.has_baseline else how.unmatched):
         text = f"it has {plural(count, 'write')} without an id, but {leader.name} has only {plural(room, 'new row')}"
-        yield Uncertainty(Cause.LEADER, Advised(f"{text} for them", f"have the reader of {leader.name} return refs"))
+        yield Uncertainty(Cause.LEADER, Message(f"{text} for them", f"have the reader of {leader.name} return refs"))
 
 
 def injected(audit: Audit) -> Iterator[Uncertainty]:
@@ -68,7 +68,7 @@ def injected(audit: Audit) -> Iterator[Uncertainty]:
     if statuses := [*{discrepancy.row: status for discrepancy, status in doubtful.items()}.values(), *audit.reopened]:
         text = f"{plural(len(statuses), 'write')} cannot be judged: a fault injected status {statuses[0]}"
         remedy = "take it out of refused= and acknowledged=, or inject another status"
-        yield Uncertainty(Cause.INJECTED, Advised(f"{text}, which the script takes for an outcome", remedy), doubtful)
+        yield Uncertainty(Cause.INJECTED, Message(f"{text}, which the script takes for an outcome", remedy), doubtful)
 
 
 def missing_setup(audit: Audit) -> Iterator[Uncertainty]:
@@ -91,7 +91,7 @@ def missing_setup(audit: Audit) -> Iterator[Uncertainty]:
     if doubtful := list(filter(is_in_doubt, audit.of(LOST, LOST_EDITS, CAME_BACK, WRONG_CONTENTS, STALE_READS))):
         counts = Counter("missing write" if discrepancy.kind == LOST else "wrong value" for discrepancy in doubtful)
         what = " and ".join(plural(count, noun) for noun, count in counts.items())
-        yield Uncertainty(Cause.MISSING_SETUP, prefixed(f"{what} cannot be judged: ", SETUP_REMEDY), doubtful)
+        yield Uncertainty(Cause.MISSING_SETUP, SETUP_REMEDY.with_prefix(f"{what} cannot be judged: "), doubtful)
 
 
 def unconfirmed_values(audit: Audit) -> Iterator[Uncertainty]:
@@ -105,10 +105,10 @@ def unconfirmed_values(audit: Audit) -> Iterator[Uncertainty]:
             f"{who} {what} that was written; for {discrepancy.key} it had {label_of(discrepancy.seen)} instead of "
             f"{label_of(discrepancy.written)}"
         )
-        in_full = f"{text}; either the application does not keep it, or it is read in another form"
+        details = f"{text}; either the application does not keep it, or it is read in another form"
         remedy = "read the value in the form in which it is written, or see why it is not stored"
-        yield Uncertainty(Cause.UNPROVED_FIELD, Advised(text, remedy, in_full=in_full))
+        yield Uncertainty(Cause.UNPROVED_FIELD, Message(text, remedy, details))
     if edits.values.unseen_edits and not edits.values.seen_edits and not audit.leader:
         remedy = f"keep some, or {'read each object after editing it' if audit.ledger.resource else 'call saw()'}"
-        text = Advised("every edit was replaced or deleted before a read showed it", remedy)
-        yield Uncertainty(Cause.UNSEEN_EDITS, text)
+        why = Message("every edit was replaced or deleted before a read showed it", remedy)
+        yield Uncertainty(Cause.UNSEEN_EDITS, why)

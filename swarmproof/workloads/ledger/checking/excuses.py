@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, OutsideRequests
 from swarmproof.workloads.ledger.checking import old_untracked
@@ -92,16 +92,16 @@ class _Excuses:
         chosen, block = set(keys), f"{self._effect}() block"
         self._open = {key: at_ns for key, at_ns in self._open.items() if key not in chosen}
         text, harmless = f"{request} was sent outside a {block}", f'add harmless=["{request}"]'
-        text = Advised(text, f"send it in a {block}, or {harmless}", in_full=f"{text}; use one, or {harmless}")
+        why = Message(text, f"send it in a {block}, or {harmless}", details=f"{text}; use one, or {harmless}")
         if not request and self._audit.edits:
             blocks = plural(self._audit.edits.unmatched[self._effect], block)
-            text = Advised(f"{blocks} named no entry that the reader lists", "pass the ref, or assign() the id")
+            why = Message(f"{blocks} named no entry that the reader lists", "pass the ref, or assign() the id")
         if chosen and self._effect == DELETE:
-            text = prefixed(f"{plural(len(chosen), 'missing write')} may have been deleted: ", text)
+            why = why.with_prefix(f"{plural(len(chosen), 'missing write')} may have been deleted: ")
         elif chosen:
-            text = prefixed(f"{entries(len(chosen))} with other contents may have been changed: ", text)
+            why = why.with_prefix(f"{entries(len(chosen))} with other contents may have been changed: ")
         return Uncertainty(
-            Cause.OUTSIDE_EDIT, text, [discrepancy for discrepancy in self._discrepancies if discrepancy.key in chosen]
+            Cause.OUTSIDE_EDIT, why, [discrepancy for discrepancy in self._discrepancies if discrepancy.key in chosen]
         )
 
     def _named_by(self, kind: OutsideRequests) -> list[str]:

@@ -5,9 +5,10 @@ from typing import Final
 
 import numpy as np
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
+from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
@@ -111,8 +112,8 @@ def _unexplained(name: str, what: str, example: BlockTrace, problem: str) -> Obs
     text = f"no fault explains {what} ({example})".removesuffix(" ()")
     if not problem:
         return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
-    remedy = "if that is a refusal, list its status in refused= or call ref.refuse()"
-    return Observation(STALLED_LEDGER, name, Advised(f"{name}: {problem}: {text}", remedy))
+    remedy = kind_of(STALLED_LEDGER).remedy
+    return Observation.from_message(STALLED_LEDGER, name, Message(f"{name}: {problem}: {text}", remedy))
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:

@@ -5,16 +5,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.kinds import DUPLICATES, RACE
-from swarmproof.judge.questions import DATA, Finding
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
-from swarmproof.judge.weighing import weigh, without_accusations
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, grouped, plural
+from swarmproof.judge.weighing import without_accusations
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.ledgers import CHANGE, STALE_RESPONSES, UNSEEN_EDITS
+from swarmproof.records.histories.ledgers import CHANGE, LEDGER, STALE_RESPONSES, UNSEEN_EDITS
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.acknowledgements import advice_for, why_unacknowledged
 from swarmproof.workloads.ledger.checking.audit import Audit
@@ -47,7 +48,7 @@ _MAX_REASONS: Final = 8
 MAX_LEFT_BEHIND: Final = 20
 #: A finding quotes so many characters of a race's problem, which may have a response in it.
 _QUOTED: Final = 80
-_BLIND: Final = Advised("a DELETE is not known to fail for a missing object", "read each object just before its DELETE")
+_BLIND: Final = Message("a DELETE is not known to fail for a missing object", "read each object just before its DELETE")
 
 
 def _has_fault(asked: Asked, from_ns: int, until_ns: int) -> bool:
@@ -68,42 +69,43 @@ def resource_doubts(audit: Audit) -> Iterator[Uncertainty]:
     if not facts.proof:
         why = _why_unproved(ledger, facts)
     elif excuses and not why and any(discrepancy.kind != STALE_READS for discrepancy in discrepancies):
-        why = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
-        why = Advised(why, f'if it removes nothing, add harmless=["{min(excuses)}"]')
+        text = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
+        why = Message(text, f'if it removes nothing, add harmless=["{min(excuses)}"]')
     if why:
         yield Uncertainty(Cause.UNRELIABLE_RESOURCE, why, discrepancies)
     else:
-        yield from (Uncertainty(Cause.UNCHECKED_OBJECTS, text) for text in _unchecked_objects(audit, facts))
+        yield from (Uncertainty(Cause.UNCHECKED_OBJECTS, gap) for gap in _unchecked_objects(audit, facts))
 
 
-def _why_unproved(ledger: LedgerHistory, facts: ResourceFacts) -> str:
+def _why_unproved(ledger: LedgerHistory, facts: ResourceFacts) -> Message:
     writes, variables, problem = ledger.writes, facts.plan.get("variables", ()), ledger.read_problem
     if facts.blocked and not writes.refs:
         request, status = facts.blocked[-1]["request"], facts.blocked[-1]["status"]
         text = f"no object was created, because {request} for its parent got {status or 'no response'}"
-        return Advised(text, advice_for(status, variables))
+        return Message(text, advice_for(status, variables))
     traces = map(writes.trace, range(len(writes.refs)))
     if writes.refs and not facts.failure and all(trace.has_failure or trace.exception for trace in traces):
         return why_unacknowledged(writes, variables)
-    return problem.describe(ledger.problem_detail, "the resource") if problem else "it was not proved"
+    return problem.describe(ledger.problem_detail, "the resource") if problem else Message("it was not proved")
 
 
-def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[str]:
+def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Message]:
     if facts.suspects:
         path, why = min(facts.suspects.items())
-        yield prefixed(f"{plural(len(facts.suspects), 'object')} may be lost or wrong, such as {redact(path)}: ", why)
+        yield why.with_prefix(f"{plural(len(facts.suspects), 'object')} may be lost or wrong, such as {redact(path)}: ")
     unread, total = deleted_unread(facts, audit.asked), len(set(filter(None, audit.writes.ids)))
     if unread and 2 * len(facts.released) <= total:  # deletions count by creates, of which a path may have several
         total = audit.writes.outcomes.count(ACKNOWLEDGED)
     if 2 * (count := min(total, unread + len(facts.released))) > total:
-        _, why = max([(unread, _BLIND), *((len(keys), why) for (what, why), keys in facts.skipped.items() if not what)])
-        text = f"{grouped(count)} of {plural(total, 'object')} could not be checked: {why}"
-        yield Advised(text, "keep most objects until the end, or check them with a Ledger", in_full=text)
+        released = ((len(keys), why.text) for (what, why), keys in facts.skipped.items() if not what)
+        _, usual = max([(unread, _BLIND.text), *released])
+        text = f"{grouped(count)} of {plural(total, 'object')} could not be checked: {usual}"
+        yield Message(text, "keep most objects until the end, or check them with a Ledger", details=text)
     if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
-        yield f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}"
+        yield Message(f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}")
 
 
-def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[Check]:
+def resource_checks(audit: Audit, conclusion: Conclusion, check: Assessment) -> list[Assessment]:
     """`check` is that of the ledger alone."""
     name, facts = audit.name, audit.ledger.resource
     assert isinstance(facts, ResourceFacts)
@@ -129,25 +131,26 @@ def resource_checks(audit: Audit, conclusion: Conclusion, check: Check) -> list[
     if check.verdict == VALID:  # what was declared and then left out may be just what is broken
         check.observations += (*_observations(name, facts, parts), *_hidden_objects(audit, facts))
         if count := len(facts.released) + unread:
-            check.reason += f", except {plural(count, 'object')} not checked"
+            check = check.reworded(f"{check.reason}, except {plural(count, 'object')} not checked")
     if not check.evidence["checked_updates"]:
         why = "no read showed one" if check.evidence.get("changes") else "no update of an object of this test succeeded"
         omitted.append(f"updates of {name}: {why}")
         if check.verdict == VALID:
-            check.reason += ", but no update was checked"
-    check.not_checked = (*omitted, *parts, *_not_checked(name, facts))
+            check = check.reworded(f"{check.reason}, but no update was checked")
+    check.not_checked = (*omitted, *(part.text for part in parts), *_not_checked(name, facts))
     results = {race: facts.races.get(race, {}) for race in facts.plan.get("races", ())}
     return [check, *(_race(name, race, result) for race, result in results.items() if not result.get("why_not"))]
 
 
-def _recount(audit: Audit, conclusion: Conclusion, check: Check, unread: int) -> None:
+def _recount(audit: Audit, conclusion: Conclusion, check: Assessment, unread: int) -> None:
     """Count only the writes that a read has confirmed or contradicted."""
     checked, unchecked = 0, unread
     if edits := audit.edits:
         wrong = len(conclusion.proven[LOST_EDITS]) + len(conclusion.proven[WRONG_CONTENTS])
         checked = edits.values.seen_edits + min(edits.values.unseen_edits, wrong)
         unchecked += edits.maybe_deleted + max(0, edits.values.unseen_edits - wrong)
-    total = max(0, check.evidence["acknowledged_writes"] - unchecked)
+    total = max(0, (check.writes.acknowledged or 0) - unchecked)
+    check.writes = replace(check.writes, acknowledged=total)
     check.evidence |= {"acknowledged_writes": total, "checked_updates": checked, "deleted_unread": unread}
     check.examined = check.examined and replace(check.examined, operations=total)
 
@@ -165,19 +168,19 @@ def _declared_unchecked(name: str, facts: ResourceFacts) -> Iterator[str]:
         yield f"the field{'s' * (len(fields) > 1)} {', '.join(fields)} of {name}: {why}"
 
 
-def _left_out(name: str, facts: ResourceFacts, unread: int) -> Iterator[str]:
+def _left_out(name: str, facts: ResourceFacts, unread: int) -> Iterator[Message]:
     for field, why in facts.proof["dropped"].items():
-        yield f"the field {field} of {name}: {why}"
+        yield Message(f"the field {field} of {name}: {why}")
     if unread:
-        yield prefixed(f"whether {plural(unread, 'deleted object')} of {name} had been lost before: ", _BLIND)
+        yield _BLIND.with_prefix(f"whether {plural(unread, 'deleted object')} of {name} had been lost before: ")
     reasons = sorted(facts.skipped.items(), key=lambda item: -len(item[1]))
     for (what, why), keys in reasons[:_MAX_REASONS]:
-        yield prefixed(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: ", why)
+        yield why.with_prefix(f"{what}{' of ' if what else ''}{plural(len(keys), 'object')} of {name}: ")
     if len(reasons) > _MAX_REASONS:
-        yield f"objects of {name} for {plural(len(reasons) - _MAX_REASONS, 'further reason')}"
+        yield Message(f"objects of {name} for {plural(len(reasons) - _MAX_REASONS, 'further reason')}")
 
 
-def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator[Observation]:
+def _observations(name: str, facts: ResourceFacts, parts: list[Message]) -> Iterator[Observation]:
     for field, count in facts.unproved_edits.items():
         what = f"{plural(count, 'edit')} of {field}" if field else plural(count, "deletion")
         why = facts.proof["dropped"].get(field, "none read back") if field else facts.proof["unproved"].get("delete")
@@ -192,8 +195,8 @@ def _observations(name: str, facts: ResourceFacts, parts: list[str]) -> Iterator
     if ignored := facts.plan.get("ignored"):
         fields = ", ".join(f"{name}.{field}" for field in ignored)
         yield Observation(notes.UNCHECKED_PART, name, f"edits of {fields} succeed without effect")
-    for text in parts[:_MAX_REASONS]:
-        yield Observation(notes.UNCHECKED_PART, name, prefixed("the check left out ", text))
+    for part in parts[:_MAX_REASONS]:
+        yield Observation.from_message(notes.UNCHECKED_PART, name, part.with_prefix("the check left out "))
 
 
 def _hidden_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Observation]:
@@ -206,7 +209,7 @@ def _hidden_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Observation]
         yield Observation(STALE_RESPONSES if audit.ledger.within_s else notes.HIDDEN_OBJECTS, audit.name, text)
 
 
-def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Check) -> Check:
+def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Assessment) -> Assessment:
     cause = conclusion.doubts[0].cause if conclusion.verdict == UNKNOWN else None
     if cause in (Cause.UNRELIABLE_RESOURCE, Cause.UNCHECKED_OBJECTS):
         evidence = {"lost_at_least": False} | without_accusations(check.evidence)
@@ -215,16 +218,17 @@ def _reworded(name: str, facts: ResourceFacts, conclusion: Conclusion, check: Ch
         step = f"see why an update no longer stores {', '.join(facts.frozen_fields)}, as it did for `new api`"
         step += f"; if that is intended, change fields= ({facts.plan.get('source')})"
         others = tuple(seen for seen in check.observations if seen.kind != UNSEEN_EDITS)  # the reason counts those
-        return replace(check, next_step=step, observations=others)
+        finding = check.headline if check.headline.is_diagnosed else check.headline.with_diagnosis(step)
+        return replace(check, findings=[finding], observations=others)
     # The ledger's remedy is a method that a resource lacks.
     if cause in (Cause.UNPROVED_FIELD, Cause.UNSEEN_EDITS) and conclusion.doubt(Cause.UNSEEN_EDITS):
-        reasons = [*(why for _, why in facts.skipped), *facts.proof["dropped"].values()]
-        why = Advised.of(next(iter(reasons), "edit a declared field, and read or keep the object"))
+        reasons = [*(why for _, why in facts.skipped), *map(Message, facts.proof["dropped"].values())]
+        why = next(iter(reasons), Message("edit a declared field, and read or keep the object"))
         step = "let one user edit each object, with values from text()"
         if facts.proof["dropped"] and not facts.skipped:
             step = "see what the application does with an update; if edits appear late, pass within="
-        reason = prefixed(f"{name}: no edit could be checked: ", why)
-        return replace(check, reason=reason, next_step=why.next_step or step)
+        finding = Finding.of(LEDGER, UNKNOWN, why.sentence, why.next_step or step, subject=name, details=why.text)
+        return check.with_headline(finding.with_prefix(f"{name}: no edit could be checked: "))
     return check
 
 
@@ -232,7 +236,7 @@ def _may_have_copied(facts: ResourceFacts) -> bool:
     return bool(facts.omissions or facts.excuses or facts.released)
 
 
-def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Check) -> Check:
+def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, check: Assessment) -> Assessment:
     """A token that more objects have than requests have sent it shows a create that took effect twice."""
     if check.verdict == UNKNOWN or _may_have_copied(facts) or not facts.listing.get("strangers"):
         return check
@@ -248,9 +252,10 @@ def _with_duplicates(name: str, ledger: LedgerHistory, facts: ResourceFacts, che
         return check
     text = f"{plural(count, 'create')} took effect more than once: the list has their values under further ids"
     check = replace(check, evidence=check.evidence | {"duplicated": count, "duplicated_writes": count})
+    check.writes = replace(check.writes, duplicated=count)
     if check.verdict == INVALID:
-        return replace(check, reason=f"{check.reason}, and {text}")
-    return weigh(replace(check, findings=(Finding(DATA, DUPLICATES, name, INVALID, f"{name}: {text}"),)))
+        return check.reworded(f"{check.reason}, and {text}")
+    return check.with_headline(Finding.of(DUPLICATES, INVALID, f"{name}: {text}", subject=name))
 
 
 def _unchecked_duplicates(name: str, facts: ResourceFacts) -> str:
@@ -290,46 +295,61 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
             yield f"{_WORDS[race][0]} in {name}: {result['why_not']}"
 
 
-def _race(name: str, race: str, result: Mapping[str, Any]) -> Check:
+def _race(name: str, race: str, result: Mapping[str, Any]) -> Assessment:
     """The verdict follows from the observation, unless that is tolerated."""
     subject, violation, success = _WORDS[race]
     result = result or {"pairs": 0, "tried": 0, "violations": 0, "problem": "the run ended before the race did"}
     pairs, violations, kind = int(result["pairs"]), int(result["violations"]), notes.RACE_KINDS[race]
     evidence = {"resource": name, "race": race, "tried": result["tried"], "pairs": pairs, "violations": violations}
     counted = plural(pairs, "overlapping pair")
-    check = Check(f"race {name} {race}", VALID, f"{name}: {subject}: {success} in {counted}", evidence, family=RACE)
+    sentence, details = f"{name}: {subject}: {success} in {counted}", ""
+    not_checked: tuple[str, ...] = ()
+    observed: Observation | None = None
     evidence["errors"] = errors = int(result.get("errors", 0))
     if errors:
-        check.reason += f"; {plural(errors, 'request')} got a 5xx"
+        sentence += f"; {plural(errors, 'request')} got a 5xx"
     if busy := int(result.get("busy_pairs", 0)):
         evidence["busy_pairs"] = busy
         refusals = f"in {grouped(busy)} of {counted}, the server refused one request as busy"
-        check.reason = f"{name}: {subject}: nothing was undone, but {refusals}"
-        check.not_checked = (f"{subject} in {name} when both are carried out: {refusals}",)
-    check.examined = Examined(max(1, pairs), "overlapping pairs")
+        sentence = f"{name}: {subject}: nothing was undone, but {refusals}"
+        not_checked = (f"{subject} in {name} when both are carried out: {refusals}",)
     if violations:
         (first, second), outcome = result["example"]["requests"], result["example"]["result"]
         waiver = f'tolerate = ["{kind.replace(" ", "-")}{{{name}}}"]'
-        check.reason = f"{name}: {violation} in {grouped(violations)} of {counted}, without a fault"
-        check.evidence |= {"requests": [first, second], "result": outcome, "waiver": waiver}
-        check.observations = (Observation(kind, name, check.reason),)
+        sentence = f"{name}: {violation} in {grouped(violations)} of {counted}, without a fault"
+        evidence |= {"requests": [first, second], "result": outcome, "waiver": waiver}
+        observed = Observation(kind, name, sentence)
+    elif pairs < notes.MIN_PAIRS and not result.get("lost"):
+        observed = _untried(name, f"{name}: {subject}: only {counted} of {result['tried']} counted", result)
+        sentence, details = observed.text, observed.details
+        not_checked = (f"{subject} in {name}: too few pairs counted",)
     elif errors > busy:
         text = f"{name}: {plural(errors, 'request')} got a 5xx in the race of {subject}"
-        check.observations = (Observation(notes.RACE_ERRORS, name, text),)
+        observed = Observation(notes.RACE_ERRORS, name, text)
+    finding = Finding.of(RACE, VALID, sentence, subject=f"{name} {race}", details=details)
     if lost := result.get("lost"):  # no waiver of a race covers this
         text = f"an object was created and never deleted, but is gone, so a write was lost or the login ended: {lost}"
-        check.evidence["lost_object"] = lost
-        check = weigh(replace(check, findings=(Finding(DATA, RACE, name, UNKNOWN, f"{name}: {subject}: {text}"),)))
-    elif pairs < notes.MIN_PAIRS and not violations:
-        check.reason = (
-            f"{name}: {subject}: only {counted} of {result['tried']} counted, and {notes.MIN_PAIRS} are needed"
-        )
-        if problem := Advised.of(str(result["problem"]), result.get("next_step", "")):
-            short = f"{check.reason} ({redact(problem.sentence)[:_QUOTED]}{'…' if problem.sentence[_QUOTED:] else ''})"
-            check.reason = Advised(short, problem.next_step, in_full=f"{check.reason} ({problem})")
-        check.not_checked = (f"{subject} in {name}: too few pairs counted",)
-        check.observations = (Observation(notes.UNTRIED_RACE, name, check.reason),)
-    return check
+        evidence["lost_object"] = lost
+        finding = Finding.of(RACE, UNKNOWN, f"{name}: {subject}: {text}", subject=name)
+    return Assessment(
+        f"{RACE} {name} {race}",
+        [finding],
+        evidence,
+        examined=Examined(max(1, pairs), "overlapping pairs"),
+        not_checked=not_checked,
+        observations=(observed,) if observed else (),
+        family=RACE,
+    )
+
+
+def _untried(name: str, shortage: str, result: Mapping[str, Any]) -> Observation:
+    """Report a race with too few pairs, and quote its problem if it had one."""
+    text = f"{shortage}, and {notes.MIN_PAIRS} are needed"
+    problem = Message.from_record(str(result["problem"]), result.get("next_step", ""))
+    if not problem.text:
+        return Observation(notes.UNTRIED_RACE, name, text)
+    brief = f"{text} ({redact(problem.sentence)[:_QUOTED]}{'…' if problem.sentence[_QUOTED:] else ''})"
+    return Observation(notes.UNTRIED_RACE, name, brief, next_step=problem.next_step, details=f"{text} ({problem.text})")
 
 
 CHECKER: Final = ResourceChecker(resource_doubts, resource_checks)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.records.histories import resource_notes as notes
@@ -25,7 +25,7 @@ from swarmproof.workloads.ledger.checking.resource_paths import ABSENT, PathHist
 from swarmproof.workloads.ledger.checking.reused_ids import Identities, Identity, is_generated_text
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, Narrowed, Step, Steps
 
-_MISREAD: Final = "it was absent or differed in its last read before the script removed it"
+_MISREAD: Final = Message("it was absent or differed in its last read before the script removed it")
 _ALL_EDITS: Final = "edits and deletions"
 
 
@@ -48,11 +48,11 @@ class ResourceFacts(Narrowed):
     #: Further things that are not checked; requests that may have changed any object; why nothing can be trusted.
     omissions: set[str] = field(default_factory=set)
     excuses: set[str] = field(default_factory=set)
-    doubt: str = ""
+    doubt: Message | None = None
     #: As `Links.expiries`.
     expiries: dict[str, list[int]] = field(default_factory=dict)
     #: By path, why an object may be lost or wrong although that is not proved.
-    suspects: dict[str, str] = field(default_factory=dict)
+    suspects: dict[str, Message] = field(default_factory=dict)
     #: For each DELETE that would succeed without its object too, the time since the read just before it, if any.
     blind_deletions: list[tuple[int, int] | None] = field(default_factory=list)
     #: Some create has sent a unique text in a checked field, by which a duplicate would be recognized.
@@ -191,7 +191,7 @@ class _Narrowing:
             why = f"a {method} omitted it, which may reset it"
             step = f'send every field; if {method} keeps the others, pass update=Endpoint("{method}", replaces=False)'
             if unknown := names - written_after(update, edits_ns(path.key)):
-                self._leave_out(path, Advised(why, step, in_full=why), unknown)
+                self._leave_out(path, Message(why, step, details=why), unknown)
 
     def _note_stranger(self, key: str, request: str) -> None:
         """A word in the place of an id, as in /notes/bulk-delete, may stand for many objects."""
@@ -205,7 +205,7 @@ class _Narrowing:
         if what == notes.NOTHING:
             self._facts.omissions.add(why)
         elif what == notes.DOUBT:
-            self._facts.doubt = why
+            self._facts.doubt = Message(why)
         elif what == notes.CHILDREN:
             for child in self._paths.values():
                 if child.key.startswith(f"{key}/") and child.creates[0].call_ns < (event.return_ns or LARGEST):
@@ -217,7 +217,7 @@ class _Narrowing:
         elif path and what == notes.OBJECT:
             self._release(path, why, is_doubtful=is_doubtful)
         elif path and what == notes.FIELDS:
-            self._leave_out(path, why, event.value.get("fields"))
+            self._leave_out(path, Message(why), event.value.get("fields"))
 
     def _fate(self, mention: notes.Mention, request: Event) -> Fate:
         path = self._paths.get(mention.path)
@@ -234,13 +234,13 @@ class _Narrowing:
                 if removes:
                     path.reads_until_ns = min(path.reads_until_ns, outcome.request.call_ns)
                 elif outcome.is_affected:
-                    self._facts.suspects[path.key] = Advised(describe(link), advice(link))
+                    self._facts.suspects[path.key] = Message(describe(link), advice(link))
         for key in links.acted_on & self._paths.keys():
             self._paths[key].reads_until_ns = 0
         self._facts.expiries = links.expiries
 
     def _leave_out(
-        self, path: PathHistory, why: str, fields: Iterable[str] | None = None, what: str = _ALL_EDITS
+        self, path: PathHistory, why: Message, fields: Iterable[str] | None = None, what: str = _ALL_EDITS
     ) -> None:
         """Without `fields`, only the existence of an object that nobody deleted is left to check."""
         if not fields:
@@ -251,10 +251,10 @@ class _Narrowing:
             self._facts.skipped[", ".join(sorted(names)), why].add(path.key)
 
     def _release(self, path: PathHistory, why: str, *, is_doubtful: bool = False) -> None:
-        self._leave_out(path, why, what="")
+        self._leave_out(path, Message(why), what="")
         self._facts.released.add(path.key)
         if is_doubtful and self._ledger.read and path.final is None and not path.edits(DELETE):
-            self._facts.suspects[path.key] = Advised(why, "check those with a Ledger")
+            self._facts.suspects[path.key] = Message(why, "check those with a Ledger")
 
     def _check_edits(self, path: PathHistory) -> None:
         facts, moving = self._facts, self._facts.proof.get("moving")
@@ -264,17 +264,17 @@ class _Narrowing:
             is_doubtful, _, why = min(path.removals)
             self._release(path, why, is_doubtful=is_doubtful)
         if path.key not in facts.released and facts.plan.get("upserts", True) and path.may_be_upserted():
-            facts.doubt = Advised(
+            facts.doubt = Message(
                 f"two creates returned {path.key}",
                 "if a create is an upsert, send new names, as from text(); if not, pass upserts=False",
             )
         if moving and any(only_fields(step.values, moving) for step in path.steps if step.kind == CHANGE):
             self._release(path, "a field that moves the object was sent")
         elif path.has_overlap():
-            self._leave_out(path, notes.SHARED)
+            self._leave_out(path, Message(notes.SHARED))
         if names := unexplained_resets(path):
             why = f"after an update that omitted {names[0]}, it has a text that was never sent for it"
-            facts.suspects[path.key] = Advised(why, "fix the update; if that text is a default, send every field")
+            facts.suspects[path.key] = Message(why, "fix the update; if that text is a default, send every field")
 
     def _check_deletions(self, path: PathHistory) -> None:
         """An object at a deleted path was left behind, or is another one that got the id."""
@@ -288,12 +288,14 @@ class _Narrowing:
         }
         if identity is not Identity.SAME:
             if identity is Identity.UNCLEAR or (path.checks_deletions and not self._identities.claim_create(shown)):
-                facts.suspects[path.key] = "it exists again after its deletion, but another object may have got its id"
-            self._leave_out(path, "another object may have got the id")
+                facts.suspects[path.key] = Message(
+                    "it exists again after its deletion, but another object may have got its id"
+                )
+            self._leave_out(path, Message("another object may have got the id"))
         elif latest and (path.final is not None if self._ledger.read else ACKNOWLEDGED not in latest):
             facts.left_behind.append(path.key)
-            if deletions and path.key in facts.skipped.get((_ALL_EDITS, notes.QUERY), ()):
-                facts.suspects[path.key] = Advised(notes.QUERY, "check those with a Ledger")
+            if deletions and path.key in facts.skipped.get((_ALL_EDITS, Message(notes.QUERY)), ()):
+                facts.suspects[path.key] = Message(notes.QUERY, "check those with a Ledger")
 
     def _narrowed(self, path: PathHistory) -> Iterable[Step]:
         facts, proof = self._facts, self._facts.proof

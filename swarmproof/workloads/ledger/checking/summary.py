@@ -1,16 +1,17 @@
-"""Puts an audit and its conclusion into the figures and sentences of a `Check`."""
+"""Puts an audit and its conclusion into the figures and sentences of an `Assessment`."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
 
-from swarmproof.core.advice import Advised, prefixed
+from swarmproof.core.message import Message
+from swarmproof.judge.assessment import Assessment, WriteCounts
 from swarmproof.judge.checker import examined_of
-from swarmproof.judge.kinds import LOST_WRITES, UNREAD_DATA
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES, UNREAD_DATA
 from swarmproof.judge.run_events import Ints
-from swarmproof.judge.verdict import INVALID, UNKNOWN, Check, grouped, lasting, plural, share
-from swarmproof.judge.weighing import stating
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, plural, share
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead
 from swarmproof.records.run.observations import Observation
@@ -31,55 +32,91 @@ _NAMES: Final = {
     kinds.WRONG_CONTENTS: "wrong contents",
     kinds.REFUSED_EDITS: "refused edit",
 }
+_KEEP_WORK: Final = "keep accepted work durably until it is done, or raise within= if it is only slow"
 _CORRECT_THE_READER: Final = (
     "correct the reader; it does not run on_start, so any login belongs in login= or on_connect"
 )
 
 
-def as_check(audit: Audit, conclusion: Conclusion) -> Check:
+def assess_ledger(audit: Audit, conclusion: Conclusion) -> Assessment:
     facts = _evidence(audit, conclusion)
     example: dict[str, Any] | None = None
     if conclusion.verdict == INVALID:
-        reason = ", and ".join(_violations(audit, conclusion, facts))
+        finding = _violation(audit, conclusion, ", and ".join(_violations(audit, conclusion, facts)))
         discrepancy = next(found[0] for found in conclusion.proven.values() if found)
         text = facts["examples"][0].get("sentence") or _write_sentence(audit, discrepancy.step, facts["examples"][0])
         example = {"kind": _NAMES[discrepancy.kind], LEDGER: audit.name, "sentence": text, "operations": []}
+    elif conclusion.doubts:
+        finding = _undecided(audit, conclusion.doubts[0].message)
     else:
-        reason = conclusion.doubts[0].text if conclusion.doubts else _why_valid(audit, facts)
+        finding = Finding.of(LEDGER, VALID, _why_valid(audit, facts), subject=audit.name)
     call = np.asarray(audit.writes.call_ns)
     period = (int(call.min()), int(call.max())) if len(call) else None
     what = f"writes found in {audit.ledger.follows}" if audit.ledger.follows else "acknowledged writes"
-    return Check(
+    return Assessment(
         f"{LEDGER} {audit.name}",
-        conclusion.verdict,
-        prefixed(f"{audit.name}: ", reason),
+        [finding.with_prefix(f"{audit.name}: ")],
         facts,
         example,
+        writes=_write_counts(audit, conclusion, facts["acknowledged"], facts.get("marks", ())),
         examined=examined_of(facts["acknowledged_writes"], what, (), period, audit.asked),
         not_checked=tuple(_not_checked(audit, conclusion, facts)),
         observations=tuple(_observations(audit, conclusion, facts)),
+        sums_up_observations=conclusion.verdict == UNKNOWN,
         family=LEDGER,
     )
 
 
-def with_finding(audit: Audit, conclusion: Conclusion, check: Check) -> Check:
-    """State what the judge cannot tell from the counts of lost and duplicated writes, which it words itself."""
-    ledger, found = audit.ledger, {kind for kind, proven in conclusion.proven.items() if proven}
-    if check.verdict == UNKNOWN and audit.tally is None:
-        is_unproved = ledger.read_problem is ReadProblem.PROOF_FAILED and ledger.resource is None
-        if is_unproved and not Advised.of(check.reason, check.next_step).next_step:
-            check = stating(check, next_step=_CORRECT_THE_READER)
-        return stating(check, kind=UNREAD_DATA, subject=ledger.follows or audit.name)
-    if check.verdict != INVALID or check.findings:
-        return check
-    if LOST in found and (ledger.follows or ledger.within_s):
-        step = "keep accepted work durably until it is done, or raise within= if it is only slow"
-        return stating(check, next_step=step)
-    if found <= {LOST, DUPLICATED, kinds.STALE_READS}:
-        return check
+def _violation(audit: Audit, conclusion: Conclusion, sentence: str) -> Finding:
+    found = conclusion.violated
     if found & {LOST, kinds.LOST_EDITS, kinds.CAME_BACK}:
-        return stating(check, kind=LOST_WRITES)
-    return stating(check, kind=LEDGER if kinds.WRONG_CONTENTS in found else records.REFUSED_ENTRIES)
+        kind = LOST_WRITES
+    elif found == {DUPLICATED}:
+        kind = DUPLICATES
+    else:
+        kind = LEDGER if kinds.WRONG_CONTENTS in found else records.REFUSED_ENTRIES
+    step = _KEEP_WORK if _lacks_deferred_work(audit, conclusion) else ""
+    return Finding.of(kind, INVALID, sentence, step, subject=audit.name)
+
+
+def _undecided(audit: Audit, why: Message) -> Finding:
+    ledger = audit.ledger
+    if audit.tally is not None:
+        return Finding.from_message(LEDGER, UNKNOWN, why, subject=audit.name)
+    finding = Finding.from_message(UNREAD_DATA, UNKNOWN, why, subject=ledger.follows or audit.name)
+    is_unproved = ledger.read_problem is ReadProblem.PROOF_FAILED and ledger.resource is None
+    return finding.with_diagnosis(_CORRECT_THE_READER) if is_unproved and not finding.is_diagnosed else finding
+
+
+def _lacks_deferred_work(audit: Audit, conclusion: Conclusion) -> bool:
+    """Whether entries are missing that the application may store after its reply."""
+    return LOST in conclusion.violated and bool(audit.ledger.follows or audit.ledger.within_s)
+
+
+def _write_counts(
+    audit: Audit, conclusion: Conclusion, created: int, marks: Sequence[Mapping[str, Any]]
+) -> WriteCounts:
+    """`created` counts the acknowledged writes without the edits and deletions."""
+    is_deferred = _lacks_deferred_work(audit, conclusion)
+    return WriteCounts(
+        created + _acknowledged_edits(audit),
+        None if conclusion.verdict == UNKNOWN else _lost_writes(conclusion),
+        len(conclusion.proven.get(DUPLICATED, ())),
+        is_lower_bound=bool(conclusion.gap),
+        marks=marks,
+        headline_total=created if conclusion.violated <= {LOST, DUPLICATED} and not is_deferred else None,
+        is_follower=bool(audit.ledger.follows),
+        lacks_stored_entries=LOST in conclusion.violated and not is_deferred,
+    )
+
+
+def _acknowledged_edits(audit: Audit) -> int:
+    return audit.step_counts.get("changes", 0) + audit.step_counts.get("deletions", 0)
+
+
+def _lost_writes(conclusion: Conclusion) -> int:
+    losses = LOST, kinds.LOST_EDITS, kinds.CAME_BACK, kinds.WRONG_CONTENTS
+    return sum(len(conclusion.proven.get(kind, ())) for kind in losses)
 
 
 def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
@@ -102,9 +139,9 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
         **audit.step_counts,
         **_results(audit, conclusion, outcomes),
     }
-    facts["acknowledged_writes"] = sum(facts.get(kind, 0) for kind in ("acknowledged", "changes", "deletions"))
+    facts["acknowledged_writes"] = facts["acknowledged"] + _acknowledged_edits(audit)
     if conclusion.verdict != UNKNOWN:
-        lost = sum(facts.get(kind, 0) for kind in (LOST, kinds.LOST_EDITS, kinds.CAME_BACK, kinds.WRONG_CONTENTS))
+        lost = _lost_writes(conclusion)
         facts |= {"lost_writes": lost, "duplicated_writes": facts[DUPLICATED], "lost_at_least": False}
     if conclusion.gap:
         facts |= {"lost_at_least": True, LOST: facts[LOST] or None}
@@ -199,7 +236,7 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
         yield f"lost and duplicated writes of {name}"
         return
     if conclusion.gap:
-        yield f"some writes of {name}: {conclusion.gap}"
+        yield f"some writes of {name}: {conclusion.gap.text}"
     yield from _unchecked_contents(audit, facts)
     by_own_id = counted.by_id and not audit.ledger.follows
     if not audit.ledger.resource:  # which finds duplicates in its list, and not with this reader
@@ -311,7 +348,7 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
     yield from _late_entries(audit)
     yield from _edit_observations(audit, conclusion.proven.get(kinds.STALE_READS, ()))
     if undecided := conclusion.doubt(Cause.UNDECIDED):
-        yield Observation(records.UNDECIDED_WRITES, name, prefixed(f"{name}: ", undecided.text))
+        yield Observation.from_message(records.UNDECIDED_WRITES, name, undecided.message.with_prefix(f"{name}: "))
     elif not audit.ledger.follows and facts["acknowledged"]:
         existed = audit.tally.copies > 0
         existed[list(audit.tally.released)] = True

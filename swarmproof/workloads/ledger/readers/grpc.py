@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.core.advice import Advised
 from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.grpc import Code
@@ -55,7 +54,7 @@ def read_channel(client: ReadClient, environment: Any, host: str | None) -> "Cha
         hosts = {host}
     if len(hosts) > 1 or not (text := hosts.pop()).startswith("grpc"):
         raise BrokenReader(
-            Advised("client.channel: the users have no single gRPC host", 'pass host="grpc://name:port"')
+            "client.channel: the users have no single gRPC host", next_step='pass host="grpc://name:port"'
         )
     settings = next(
         (one for one in users if one.resolved_host_text(environment) == text), users[0] if users else GrpcUser

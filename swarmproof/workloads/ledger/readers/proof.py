@@ -8,7 +8,7 @@ from typing import Final
 import gevent
 from gevent.event import Event
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.load.fleet.recording.observers import observing
@@ -37,23 +37,23 @@ _LOOKUPS: Final = 3
 _BACKOFF: Final = 1.3
 
 
-def why_unproved(acknowledged: Sequence[Write], snapshot: Snapshot, listener: Listener | None = None) -> str:
-    """For a read that found none of these writes."""
+def proof_problem(acknowledged: Sequence[Write], snapshot: Snapshot, listener: Listener | None = None) -> Message:
+    """Explain a read that found none of these writes."""
     if not acknowledged:
-        return "no write was acknowledged"
+        return Message("no write was acknowledged")
     if listener is not None and listener.mistake:
-        return Advised(listener.mistake, "fix that error in the listen= function")
+        return Message(listener.mistake, "fix that error in the listen= function")
     text = f"the reader found no acknowledged write, such as {acknowledged[0].key!r}"
     if snapshot.stored:
-        return (
+        return Message(
             f"{text}; lookup= returned {redact(repr(next(iter(snapshot.stored.values())))):.60}, which is not its ref"
         )
     if snapshot.first_rows:
-        return Advised(
+        return Message(
             f"{text}, among {snapshot.rows} values such as {redact(repr(snapshot.first_rows[0])):.60}",
             "it must return the refs, or the ids given to ref.assign(), from every page",
         )
-    return text
+    return Message(text)
 
 
 class Proof:
@@ -152,7 +152,7 @@ class Proof:
             self._problems[reader] = describe(error)
             return False
         if not self._accept(reader, writes, snapshot):
-            self._problems[reader] = why_unproved(writes, snapshot, reader.listener)
+            self._problems[reader] = proof_problem(writes, snapshot, reader.listener).text
             reader.close()  # its login may have come before the account existed
         return reader.is_proved
 

@@ -5,7 +5,6 @@ import logging
 import time
 from typing import Any, Final
 
-from swarmproof.core.advice import Advised
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.failures import (
@@ -103,7 +102,7 @@ def _choose(user_classes: list[Any], environment: Any, host: str | None) -> Any:
     if len(servers) > 1:
         names = ", ".join(user.__name__ for user in user_classes)
         raise BrokenReader(
-            Advised(f"{names} differ in their protocol, host or namespace", "pass the class to connect like as user=")
+            f"{names} differ in their protocol, host or namespace", next_step="pass the class to connect like as user="
         )
     if len({user.on_connect for user in user_classes}) > 1:
         _announce(user_classes[0].__name__)

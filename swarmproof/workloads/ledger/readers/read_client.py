@@ -15,7 +15,7 @@ import gevent
 import locust  # noqa: F401  (it must patch ssl before requests imports it)
 import requests
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.observers import observing
 from swarmproof.workloads.ledger.readers.read_trace import Trace
@@ -35,15 +35,15 @@ _MAX_MESSAGE: Final = 400
 _LIBRARIES: Final = (sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"), str(Path(__file__).parents[3]))
 
 
-class ReadError(Exception):
+class ReadError(ProblemError):
     """The application gave no usable answer. A later attempt may succeed."""
 
-    def __init__(self, message: str, status: int = 0) -> None:
-        super().__init__(message)
+    def __init__(self, message: str, status: int = 0, *, next_step: str = "") -> None:
+        super().__init__(message, next_step=next_step)
         self.status = status
 
 
-class BrokenReader(Exception):
+class BrokenReader(ProblemError):
     """The user's function has to be changed; retrying is pointless."""
 
 
@@ -190,7 +190,7 @@ class ReadClient(requests.Session):
         if not url.lower().startswith(("http://", "https://")):
             if not self.base_url.startswith("http"):
                 raise BrokenReader(
-                    Advised(f"{label}: the users have no single HTTP host", "pass host= or use a full URL")
+                    f"{label}: the users have no single HTTP host", next_step="pass host= or use a full URL"
                 )
             url = f"{self.base_url}/{url.removeprefix('/')}"
         while True:
@@ -205,7 +205,7 @@ class ReadClient(requests.Session):
                 if not self._is_error(status):
                     return response
                 hint = "log in with login=" if status in _DENIED else ""
-                error = ReadError(Advised(f"{label} returned {status}", hint), status)
+                error = ReadError(f"{label} returned {status}", status, next_step=hint)
             if method not in ("GET", "HEAD") or error.status in _DENIED or time.monotonic() >= self.retry_until:
                 self.error = error
                 raise error
@@ -261,14 +261,19 @@ def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
 
 
 def describe(error: BaseException) -> str:
-    """One line without secrets, with the place in the user's code."""
-    message = error.args[0] if error.args and isinstance(error.args[0], Advised) else Advised(str(error))
-    text = " ".join(redact(message.sentence).split())[:_MAX_MESSAGE]
+    """Return `problem_of` the error as one text."""
+    return problem_of(error).text
+
+
+def problem_of(error: BaseException) -> Message:
+    """Describe an error in one line without secrets, with the place in the user's code."""
+    problem = error.problem if isinstance(error, ProblemError) else Message(str(error))
+    text = " ".join(redact(problem.sentence).split())[:_MAX_MESSAGE]
     if isinstance(error, ReadError | BrokenReader):
-        return Advised(text, redact(message.next_step))
+        return Message(text, redact(problem.next_step))
     frames = traceback.extract_tb(error.__traceback__)
     own = [frame for frame in frames if frame.filename.endswith(".py") and not frame.filename.startswith(_LIBRARIES)]
     place = f" ({Path(own[-1].filename).name}:{own[-1].lineno})" if own else ""
     if isinstance(error, AssertionError):
-        return (text or redact((own and own[-1].line) or "an assertion failed")) + place
-    return f"{type(error).__name__}: {text}{place}"
+        return Message((text or redact((own and own[-1].line) or "an assertion failed")) + place)
+    return Message(f"{type(error).__name__}: {text}{place}")

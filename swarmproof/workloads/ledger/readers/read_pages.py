@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.workloads.ledger.readers.read_writes import Write
 
 #: A list is sampled during the load while it is no longer than this.
@@ -33,7 +33,7 @@ class Sample(NamedTuple):
     pages: int = 0
 
 
-def why_truncated(
+def suspected_truncation(
     expected: Sequence[Write],
     found: Collection[str],
     rows: int,
@@ -48,8 +48,8 @@ def why_truncated(
     has_deletions: bool = False,
     order: Sequence[str] = (),
     restarts: Sequence[tuple[int, int]] = (),
-) -> str:
-    """Why the writes missing from a list of `rows` values may exist nevertheless; "" if nothing suggests that.
+) -> Message | None:
+    """Why the writes missing from a list of `rows` values may exist nevertheless; None if nothing suggests that.
 
     `most_rows` is the length of the longest list that the reader has returned. `is_whole`: it reached the last page.
     `order` has the values as they were listed, if known. `restarts` are the periods of the faults that can lose data.
@@ -57,28 +57,28 @@ def why_truncated(
     by_time = sorted(expected, key=lambda write: write.at_ns)
     missing = [write for write in by_time if not write.is_in(found)]
     if not missing or not rows or max([most_rows, *(sample.rows for sample in samples)]) > rows:
-        return ""
+        return None
     if is_whole and rows < MAX_SAMPLED_ROWS:  # many APIs cap a long list, however it is paged
-        return ""
+        return None
     if any(sample.rows < rows and _lacks(sample, missing, by_time, within_ns) for sample in samples):
-        return ""
+        return None
     is_end = _is_end(by_time, found)
     is_unordered = _is_unordered(by_time, order)
     if next_page and (is_end or is_unordered or not order):
-        return Advised(f"the reader stopped after {rows} values at a response with {next_page}", _ADVICE)
+        return Message(f"the reader stopped after {rows} values at a response with {next_page}", _ADVICE)
     if len(missing) == len(by_time) and rows == old_rows:
-        return ""  # the application is back at an earlier state
+        return None  # the application is back at an earlier state
     full = [sample for sample in samples if sample.rows == rows and sample.at_ns < by_time[-3:][0].at_ns]
     if not full and _lacks_its_head(by_time, missing, order):
-        return ""
+        return None
     has_shifted = any(write.is_in(sample.values) for sample in full for write in missing)
     is_sampled = rows <= MAX_SAMPLED_ROWS  # otherwise no read can show a loss at some later moment of a fault
     periods = [*((at_ns, at_ns) for at_ns in faults_ns), *(() if is_sampled else restarts)]
     if not has_shifted and _is_cut_at_fault(by_time, missing, periods):
-        return ""
+        return None
     if is_end or (is_unordered and is_sampled) or (len(full) + has_shifted > 1 and not has_deletions):
-        return Advised(f"no read returned more than {rows} values, which may be one page", _ADVICE)
-    return ""
+        return Message(f"no read returned more than {rows} values, which may be one page", _ADVICE)
+    return None
 
 
 def _lacks(sample: Sample, missing: Sequence[Write], by_time: Sequence[Write], within_ns: int) -> bool:

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.json_members import leaves
+from swarmproof.core.message import Message
 
 _MAX_PAGE_BYTES: Final = 4 << 20
 
@@ -46,23 +46,25 @@ class Trace:
             self._repeated_body = max(self._repeated_body, body, key=len)
         self._previous_body, self._body = self._body, body
 
-    def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> str:
+    def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> Message | None:
         if unusual := self.redirects - usual_redirects:
-            return Advised(
+            return Message(
                 f"the reader was redirected to {min(unusual)}, unlike in its proof", "has its session ended?"
             )
         if is_list and self.last_status >= 400 and self.last_status not in (404, 416):
-            return f"the reader stopped at a response with status {self.last_status}, so its list may be incomplete"
-        return ""
+            return Message(
+                f"the reader stopped at a response with status {self.last_status}, so its list may be incomplete"
+            )
+        return None
 
-    def why_repeated(self, duplicates: Sequence[str]) -> str:
+    def why_repeated(self, duplicates: Sequence[str]) -> Message | None:
         if any(value.encode() in self._repeated_body for value in duplicates):
-            return Advised("the reader fetched the same page twice", "does the API number its pages from 1?")
+            return Message("the reader fetched the same page twice", "does the API number its pages from 1?")
         size = self.repeats[0] if self.repeats else 0
         is_regular = all(at == size * page for page, at in enumerate(self.repeats[:-1], 1))
         if duplicates and size > 2 and is_regular and max(2, self.responses - 2) <= len(self.repeats) < self.responses:
-            return Advised("each page began with the last value of the page before", "the reader must skip it")
-        return ""
+            return Message("each page began with the last value of the page before", "the reader must skip it")
+        return None
 
     def end_of_list(self, response: Any, rows: int) -> tuple[str, bool, list[int]]:
         """Return the header that announces more than `rows` values, whether the list is whole, and possible totals."""

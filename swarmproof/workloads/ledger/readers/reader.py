@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
-from swarmproof.core.advice import Advised
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.records.histories.entry_values import Values, selected
@@ -159,7 +158,7 @@ class Reader:
                     self._count_foreign(value, snapshot)
                 if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
                     raise BrokenReader(
-                        Advised(f"read= had not ended after {snapshot.rows} values", "does its paging advance?")
+                        f"read= had not ended after {snapshot.rows} values", next_step="does its paging advance?"
                     )
                 if snapshot.rows <= MAX_SAMPLED_ROWS:
                     snapshot.first_rows.append(value)
@@ -235,7 +234,7 @@ class Reader:
         is_response = hasattr(result, "status_code")
         if is_response or isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
             _require_success(client)
-            raise BrokenReader(Advised(f"{argument}= returned {_kind(result)}", _PAIRS if has_values else _EXAMPLE))
+            raise BrokenReader(f"{argument}= returned {_kind(result)}", next_step=_PAIRS if has_values else _EXAMPLE)
         snapshot.shows_duplicates = not isinstance(result, Set | KeysView)
         for item in cooperatively(result):
             client.active_at = time.monotonic()
@@ -245,7 +244,7 @@ class Reader:
             if type(value) is not str and value is not None and (isinstance(value, bool) or not _is_scalar(value)):
                 advice = "return one column, such as [row[0] for row in rows], or use `yield from` for a page"
                 advice = _PAIRS if has_values else advice if isinstance(value, Sequence) else _EXAMPLE
-                raise BrokenReader(Advised(f"{argument}= returned {_kind(value)} as an item", advice))
+                raise BrokenReader(f"{argument}= returned {_kind(value)} as an item", next_step=advice)
             yield "" if value is None else as_text(value), content
         if not snapshot.rows:
             _require_success(client)
@@ -301,11 +300,9 @@ class Reader:
             return bool(answer)
         if not _is_scalar(answer):
             raise BrokenReader(
-                Advised(
-                    f"lookup= returned {_kind(answer)}",
-                    "return True or False, a count, or the stored ref, "
-                    'such as client.get(f"/orders/{key}").status_code == 200',
-                )
+                f"lookup= returned {_kind(answer)}",
+                next_step="return True or False, a count, or the stored ref, "
+                'such as client.get(f"/orders/{key}").status_code == 200',
             )
         return int(answer) if isinstance(answer, Integral) else as_text(answer)
 
@@ -325,13 +322,11 @@ class Reader:
                 raise ReadError(f"{must} for a missing key, but raised {describe(error)}") from error
         if self.ledger.has_values:
             raise BrokenReader(
-                Advised(f"entry= returned a value for {key!r}, which was never written", "it must return None")
+                f"entry= returned a value for {key!r}, which was never written", next_step="it must return None"
             )
         raise BrokenReader(
-            Advised(
-                f"lookup= returned {redact(repr(answer)):.60} for {key!r}, which was never written",
-                "it must return False, None or 0",
-            )
+            f"lookup= returned {redact(repr(answer)):.60} for {key!r}, which was never written",
+            next_step="it must return False, None or 0",
         )
 
 
@@ -381,9 +376,8 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
             snapshot.found[write.key] = 1
         elif write.server_id is None:
             raise BrokenReader(
-                Advised(
-                    f"lookup= returned {redact(repr(answer)):.60} for {write.key!r}", "return True, a count or that ref"
-                )
+                f"lookup= returned {redact(repr(answer)):.60} for {write.key!r}",
+                next_step="return True, a count or that ref",
             )
         else:
             snapshot.stored[write.key] = str(answer)
@@ -393,7 +387,7 @@ def _interpret(answers: Mapping[str, Answer], writes: Sequence[Write]) -> Snapsh
 def _pair(item: Any) -> tuple[Any, object]:
     if isinstance(item, str | bytes | Mapping) or not hasattr(item, "__getitem__") or len(item) != 2:
         raise BrokenReader(
-            Advised(f"entries= returned {_kind(item)} as an item, not a ref or id with its value", _PAIRS)
+            f"entries= returned {_kind(item)} as an item, not a ref or id with its value", next_step=_PAIRS
         )
     return item[0], item[1]
 

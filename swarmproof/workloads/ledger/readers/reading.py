@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 import gevent
 
-from swarmproof.core.advice import Advised
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.observers import bypass_faults
@@ -16,9 +16,9 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run.faults import NETWORK_KINDS, read_faults
-from swarmproof.workloads.ledger.readers.proof import Proof, why_unproved
-from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, describe
-from swarmproof.workloads.ledger.readers.read_pages import why_truncated
+from swarmproof.workloads.ledger.readers.proof import Proof, proof_problem
+from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, problem_of
+from swarmproof.workloads.ledger.readers.read_pages import suspected_truncation
 from swarmproof.workloads.ledger.readers.read_series import Lateness, ReadSeries, ValueSeries
 from swarmproof.workloads.ledger.readers.read_writes import (
     GENERATED_REF,
@@ -82,7 +82,7 @@ class FinalRead:
         if reader.ignores_ids:
             self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(writes)}.values())[::-1]
         self.snapshot = Snapshot()
-        self.error = ""
+        self.error: Message | None = None
         #: Settled: no further read is needed. Closed: none is allowed, because it failed or its time is up.
         self.is_settled = self.is_closed = False
         self._within_s = reader.ledger.within_s or 0.0
@@ -114,7 +114,7 @@ class FinalRead:
                 self._failing_since = time.monotonic()
             elif not self.error:
                 self._failing_since = began
-            self.error = describe(error)
+            self.error = problem_of(error)
             self._may_repeat &= not self._agreeing  # the repetitions may have met a rate limit
             patience_s = max(RECOVERY_S, self._within_s) if self.reader.is_proved else UNPROVED_S
             is_hopeless = isinstance(error, BrokenReader) or time.monotonic() - self._failing_since > patience_s
@@ -168,7 +168,7 @@ class FinalRead:
         if is_first or snapshot != self.snapshot or expected != self._expected:
             self._changed_at, self._agreeing = began, 0
         self._agreeing += 1
-        self.snapshot, self.error, self._expected, self._last_at = snapshot, "", expected, began
+        self.snapshot, self.error, self._expected, self._last_at = snapshot, None, expected, began
         self._missing = sum(not snapshot.has(write) for write in expected)
         has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
         self._reads_past_deadline = self._reads_past_deadline + 1 if began >= self._deadline else 0
@@ -215,7 +215,7 @@ class FinalRead:
 
     def progress(self) -> str:
         if self.error:
-            return f"no final read: {self.error}" if self.is_settled else f"retrying the final read: {self.error}"
+            return f"{'no' if self.is_settled else 'retrying the'} final read: {self.error.text}"
         text = f"found {len(self._expected) - self._missing} of {len(self._expected)} required writes"
         if behind := len(self._values.behind):
             text += f", and {behind} not as last edited"
@@ -233,7 +233,7 @@ class FinalRead:
     def record(self, log: LedgerLog, number: int) -> None:
         snapshot = self.snapshot
         if old := (self.reader.baseline & snapshot.found.keys()) - {one.ref for one in self._edits.adopted}:
-            self.error = Advised(
+            self.error = Message(
                 f"the reader listed {len(old)} of this test's refs or ids, such as {redact(repr(min(old))):.60}, "
                 "before the load began, so old rows cannot be told from new ones",
                 "use the refs that write() generates",
@@ -244,21 +244,26 @@ class FinalRead:
             if write := next(chain(filter(snapshot.has, [*self._expected, *edited]), listed), None):
                 log.proof(write.ref)
             elif edited and not (self._expected or self.error):
-                log.proof(
-                    None,
-                    error=Advised(
-                        f"it found no entry before all had been deleted, among {snapshot.rows} values", "keep some"
-                    ),
-                )
+                text = f"it found no entry before all had been deleted, among {snapshot.rows} values"
+                log.proof(None, error=text, next_step="keep some")
             else:
-                log.proof(None, error=self.error or why_unproved(self._expected, snapshot, self.reader.listener))
+                problem = self.error or proof_problem(self._expected, snapshot, self.reader.listener)
+                log.proof(None, error=problem.sentence, next_step=problem.next_step)
         if self.error:
-            log.fail_read(number, self.error)
+            log.fail_read(number, self.error.sentence, self.error.next_step)
             return
         is_lookup = self.reader.ledger.lookup is not None
-        how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, self._doubt())
+        doubt = self._doubt() or Message("")
+        how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, doubt.sentence)
         how = self._with_findings(how)
-        log.end_read(number, snapshot.found.elements(), how, stored=snapshot.stored, values=snapshot.field_values)
+        log.end_read(
+            number,
+            snapshot.found.elements(),
+            how,
+            stored=snapshot.stored,
+            values=snapshot.field_values,
+            next_step=doubt.next_step,
+        )
 
     def _with_findings(self, how: Reading) -> Reading:
         """Add what only the reader knows: how the reads differed, and the rows that belong to no write."""
@@ -301,27 +306,28 @@ class FinalRead:
         kinds = UNTRACKED.about(keys, only_events=ledger.driver is not None)
         return [kind for kind in kinds if not matches(ledger.harmless, kind.name)]
 
-    def _doubt(self) -> str:
+    def _doubt(self) -> Message | None:
         reader = self.reader
         is_list = reader.ledger.read is not None
         duplicates = [value for value, copies in self.snapshot.found.items() if copies > 1]
         if is_list and (why := reader.trace.why_repeated(duplicates)):
             return why
         if not self._missing:
-            return self._why_still_changing() if self._values.behind else ""
+            return self._why_still_changing() if self._values.behind else None
         if reader.listener:
             last_ns = max(one.at_ns for one in self._expected if not self.snapshot.has(one))
-            return reader.listener.why_missed(last_ns - _REORDERED_NS)
+            missed = reader.listener.why_missed(last_ns - _REORDERED_NS)
+            return Message(missed) if missed else None
         if why := reader.trace.why_incomplete(reader.usual_redirects, is_list=is_list):
             return why
         if why := self._why_still_changing() or self._why_cut_off():
             return why
         if reader.ledger.complete or self._first_at < self._changed_at == self._last_at:
-            return ""  # a list that still grows has reached no limit
+            return None  # a list that still grows has reached no limit
         least = self.snapshot.rows + self._missing
         most = least + len(self._writes) - len(self._expected)
         totals = (f"a total of {number}" for number in self.snapshot.numbers if least <= number <= most)
-        return why_truncated(
+        return suspected_truncation(
             self._expected,
             self.snapshot.found,
             self.snapshot.rows,
@@ -337,26 +343,26 @@ class FinalRead:
             restarts=self._restarts,
         )
 
-    def _why_still_changing(self) -> str:
+    def _why_still_changing(self) -> Message | None:
         if self._first_at < self._changed_at > self._last_at - CONFIRM_S and not self._within_s:
-            return Advised(
+            return Message(
                 f"the result was still changing after {SETTLE_S:g} s", "set within= if the work is asynchronous"
             )
-        return ""
+        return None
 
-    def _why_cut_off(self) -> str:
+    def _why_cut_off(self) -> Message | None:
         """Recognize a list that a user fills, and so begins and ends with the load."""
         is_fixed = self._changed_at == self._first_at and not self.reader.trace.responses
         if not (self._parent and self._within_s and is_fixed) or self._faults_ns:
-            return ""
+            return None
         missing = [one.at_ns for one in self._expected if not self.snapshot.has(one)]
         arrived = [one.at_ns for one in self._expected if self.snapshot.has(one)]
         if not arrived:
-            return ""
+            return None
         ended_ns = max(max(missing) - self._within_s * 1e9, max(arrived) - _REORDERED_NS)
         if max(missing) < ended_ns or any(min(arrived) + _REORDERED_NS < at_ns < ended_ns for at_ns in missing):
-            return ""
-        return Advised(
+            return None
+        return Message(
             "the last writes are missing, and none arrived after the load", "if a user receives them, use listen="
         )
 

@@ -251,7 +251,7 @@ class Write:
         elif status == INFO and not self._override:
             cause = self._cause(writing, raised)
             if self.usual.blocks == 1 and not (raised or trace.has_failure):  # all will end like this
-                self._writer.warn(f"only the script can tell the outcome of {trace.advice()}")
+                self._writer.warn(f"only the script can tell the outcome of {trace.advice().text}")
         self._log_end(log, status, trace, writing, cause)
 
     def assign(self, server_id: object) -> None:

@@ -1,0 +1,38 @@
+"""What went wrong and what to do about it, for code that cannot yet say what that means for the verdict."""
+
+from dataclasses import dataclass
+from typing import NoReturn
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    """A problem with its advice. It is not a string: code that needs one chooses a field, or `text`."""
+
+    sentence: str
+    next_step: str = ""
+    #: Replaces the usual `text`.
+    details: str = ""
+
+    @property
+    def text(self) -> str:
+        """The whole message, for a log, an exception or a record."""
+        return self.details or (f"{self.sentence}; {self.next_step}" if self.next_step else self.sentence)
+
+    @classmethod
+    def from_record(cls, text: str, next_step: str) -> "Message":
+        """Records store the whole `text`, which earlier releases show, and the next step beside it."""
+        return cls(text.removesuffix(f"; {next_step}"), next_step)
+
+    def with_prefix(self, prefix: str) -> "Message":
+        return Message(prefix + self.sentence, self.next_step, self.details and prefix + self.details)
+
+    def __str__(self) -> NoReturn:
+        raise TypeError("formatting a Message would lose its next step; use with_prefix(), or choose a field")
+
+
+class ProblemError(Exception):
+    """An error that keeps its advice in a separate field."""
+
+    def __init__(self, message: object = "", *, next_step: str = "") -> None:
+        self.problem = Message(str(message), next_step)
+        super().__init__(self.problem.text)

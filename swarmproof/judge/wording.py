@@ -1,0 +1,25 @@
+"""Numbers and durations in the sentences of findings."""
+
+
+def grouped(number: int) -> str:
+    """Separate the thousands: 118 204."""
+    return f"{number:,}".replace(",", " ")
+
+
+def plural(count: int, thing: str) -> str:
+    """`1 read`, `1 204 reads`."""
+    return f"{grouped(count)} {thing}{'' if count == 1 else 's'}"
+
+
+def share(count: int, total: int, thing: str) -> str:
+    """`1 of 1 key is`, `2 of 5 keys are`."""
+    return f"{grouped(count)} of {plural(total, thing)} {'is' if count == 1 else 'are'}"
+
+
+def lasting(time_ns: int) -> str:
+    """Three digits and a unit, for a sentence: `3.21 s`, `412 ms`; of a history that counts ticks `7 ns`."""
+    for unit, unit_ns in (("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000)):
+        if time_ns >= unit_ns:
+            units = time_ns / unit_ns
+            return f"{units:.{2 if units < 9.995 else 1 if units < 99.95 else 0}f} {unit}"
+    return f"{time_ns} ns"
