@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge import findings
+from swarmproof.judge import contradictions
 from swarmproof.judge.case import Case
 from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
@@ -32,7 +32,7 @@ def counterexample(case: Case, finding: Contradiction) -> dict[str, Any]:
 
     The operations contradict one another by themselves, and none of them can be left out.
     """
-    rows = finding.rows if finding.kind in (findings.BACK, findings.CROSSED) else _fewest(case, finding)
+    rows = finding.rows if finding.kind in (contradictions.BACK, contradictions.CROSSED) else _fewest(case, finding)
     return counterexample_of_rows(case, finding, Wording(case, finding).sentence(rows), rows)
 
 
@@ -55,11 +55,11 @@ def _fewest(case: Case, finding: Contradiction) -> tuple[int, ...]:
     """The fewest operations that prove it, those that the judge stumbled over first."""
     history = case.history
     refused = None
-    if finding.kind == findings.ABORTED:
+    if finding.kind == contradictions.ABORTED:
         refused = finding.rows[1]
-    elif finding.kind == findings.PHANTOM:
+    elif finding.kind == contradictions.PHANTOM:
         refused = case.refused_cas_of(finding.key, history.values[int(history.before[finding.rows[0]])])
-    candidates = () if finding.kind == findings.NO_ORDER else dict.fromkeys((*finding.rows, refused))
+    candidates = () if finding.kind == contradictions.NO_ORDER else dict.fromkeys((*finding.rows, refused))
     rows = sorted((row for row in candidates if row is not None and row != NONE), key=history.call.__getitem__)
     # Kept to the last: writes, and the read that came latest.
     reads = [row for row in rows if history.is_read[row]]

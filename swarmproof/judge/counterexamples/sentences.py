@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge import findings
+from swarmproof.judge import contradictions
 from swarmproof.judge.case import Case
 from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
@@ -102,37 +102,37 @@ class Wording:
         """Findings that need no clock have a story of their own."""
         rows = self.finding.rows
         match self.finding.kind:
-            case findings.PHANTOM:
+            case contradictions.PHANTOM:
                 return f"{self.read(rows[0])}, {self.origin(rows[0]) or 'which no client wrote to that key'}"
-            case findings.ABORTED:
+            case contradictions.ABORTED:
                 return (
                     f"{self.read(rows[0])}, but {self.write(rows[1])} had been refused: a rejected write became visible"
                 )
-            case findings.SPLIT_BRAIN:
+            case contradictions.SPLIT_BRAIN:
                 return (
                     f"{self.write(rows[0])} and {self.write(rows[1])} both were based on the same version of key "
                     f"{self.key}: {self.why_branched(rows[0], rows[1])}"
                 )
-            case findings.REFUSED_MATCH:
+            case contradictions.REFUSED_MATCH:
                 return f"{self.read(rows[0])}, the value that it expected: it should have succeeded"
-            case findings.CYCLE:
+            case contradictions.CYCLE:
                 return f"{self.write(rows[0])} depends, through other cas, on its own result, which is a cycle"
-            case findings.APPLIED_TWICE:
+            case contradictions.APPLIED_TWICE:
                 return f"{self.write(rows[-1])} occurs twice in what was read ({self.read(rows[0])}): applied twice"
-            case findings.DISAGREEING:
+            case contradictions.DISAGREEING:
                 return (
                     f"{self.read(rows[0])} and {self.read(rows[1])}: neither list is a prefix of the other, "
                     "so the nodes disagree on the order of the appends or lost one"
                 )
-            case findings.BACK:
+            case contradictions.BACK:
                 return self.of_going_back(*rows)
-            case findings.CROSSED if rows:
+            case contradictions.CROSSED if rows:
                 one, other = (
                     f"client {self.history.client[first]} had {self.name(first)} before {self.name(second)}"
                     for first, second in (rows[:2], rows[2:4])
                 )
                 return f"{one}, but {other}: no single order explains both"
-            case findings.CROSSED:
+            case contradictions.CROSSED:
                 return f"no single order of the writes to key {self.key} explains what each client saw in turn"
         return ""
 

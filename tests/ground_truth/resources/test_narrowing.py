@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.judge.checker import Asked
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.workloads.ledger.checking.checker import check_ledgers
+from swarmproof.workloads.ledger.checking.checker import assess_ledgers
 from swarmproof.workloads.ledger.checking.old_untracked import untracked
 from swarmproof.workloads.ledger.checking.resource_history import narrow
 from swarmproof.workloads.ledger.history import ledgers_in
@@ -55,7 +55,7 @@ def test_the_object_at_a_deleted_path_is_identified_by_its_values(sent, unanswer
     ledger = ledgers_in(story.events)["orders"]
     proof = {"note": notes.PROOF, "fields": ["a", "b"], "operations": ["delete"], "reuses_ids": reuses_ids}
     facts = narrow(ledger, Story().add("note", proof).events[-1:])
-    evidence = next(iter(check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[])))).evidence
+    evidence = next(iter(assess_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[])))).evidence
     assert {kind: evidence[kind] for kind in KINDS if evidence[kind]} == (
         {"came_back": 1} if expected == "came back" else {}
     )
@@ -82,7 +82,7 @@ def test_a_read_may_show_the_object_that_is_taking_over_a_lost_id(read_ns, wrong
     story.write("y", {"a": OTHER}, id="/notes/1", at=(100, 120)).check({"/notes/1": {"a": OTHER}})
     ledger = ledgers_in(story.events)["orders"]
     narrow(ledger, Story().add("note", {"note": notes.PROOF, "fields": ["a"]}).events[-1:])
-    evidence = check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
+    evidence = assess_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
     assert (evidence["lost"], evidence["wrong_contents"]) == (1, wrong)
 
 
@@ -99,7 +99,7 @@ def test_a_field_that_fails_its_proof_has_lost_edits_only_if_it_once_passed_and_
     ledger = ledgers_in(story.events)["orders"]
     proof = {"note": notes.PROOF, "fields": [], "unchanged": ["a"], "dropped": {"a": "no effect"}}
     narrow(ledger, Story().add("note", proof).add("note", {"note": notes.PLAN, "proved": proved}).events[-2:])
-    evidence = check_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
+    evidence = assess_ledgers({"orders": ledger}, Asked(start_ns=0, fault_windows=[]))[0].evidence
     assert (evidence["lost_edits"], evidence["wrong_contents"]) == (lost, 0)
 
 

@@ -11,7 +11,7 @@ from swarmproof.judge.foreign.events import made_event
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.run.faults import FaultPeriod
-from swarmproof.workloads.ledger.checking.checker import check_ledgers
+from swarmproof.workloads.ledger.checking.checker import assess_ledgers
 from swarmproof.workloads.ledger.history import ledgers_in
 from tests.ground_truth.values.test_model import END, Story
 
@@ -81,7 +81,7 @@ def test_a_follower_must_have_the_values_of_its_leader(index, expected):
         ("read", how),
     ]:
         story.events.append(made_event((1, what, value, 2 * END, 2 * END + 5, "ok", False, "index", None, False, None)))
-    checks = {one.name: one for one in check_ledgers(ledgers_in(story.events), Asked(start_ns=0, fault_windows=[]))}
+    checks = {one.name: one for one in assess_ledgers(ledgers_in(story.events), Asked(start_ns=0, fault_windows=[]))}
     evidence = checks["ledger index"].evidence
     kinds = ("lost", "lost_edits", "came_back", "wrong_contents")
     assert {kind: evidence[kind] for kind in kinds if evidence[kind]} == expected

@@ -15,7 +15,7 @@ from swarmproof.judge.foreign.events import made_event
 from swarmproof.records.histories.entry_values import digest_of, fields_of, label_of, selected, token_of, values_of
 from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.run.faults import FaultPeriod
-from swarmproof.workloads.ledger.checking.checker import check_ledgers
+from swarmproof.workloads.ledger.checking.checker import assess_ledgers
 from swarmproof.workloads.ledger.checking.field_columns import field_columns
 from swarmproof.workloads.ledger.checking.value_check import ValueCheck
 from swarmproof.workloads.ledger.history import ledgers_in
@@ -58,7 +58,7 @@ class Story:
             self.add(what, [0, chunk])
         how = Reading(**{"has_values": True, "proved_fields": ["", "a", "b"]} | how)._asdict()
         self.add("read", how | {"number": 0, "total": 2 * len(table)})
-        check, *_ = check_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, fault_windows=[]))
+        check, *_ = assess_ledgers(ledgers_in(self.events), asked or Asked(start_ns=0, fault_windows=[]))
         return check
 
     def found(self, table, asked=None, **how):
@@ -136,7 +136,7 @@ def test_the_screen_hides_no_finding(monkeypatch):
         return {number: list("abc") for number in range(first, end)}
 
     monkeypatch.setattr(ValueCheck, "_screen", pass_nothing)
-    (full,) = check_ledgers(ledgers_in(story.events), Asked(start_ns=0, fault_windows=[]))
+    (full,) = assess_ledgers(ledgers_in(story.events), Asked(start_ns=0, fault_windows=[]))
     assert screened == full.evidence
     assert all(screened[kind] for kind in ("lost_edits", "wrong_contents", "refused_edits", "stale_reads"))
 

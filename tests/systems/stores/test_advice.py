@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.judge import findings
+from swarmproof.judge import contradictions
 from swarmproof.judge.counterexamples import losses, store_terms
 from swarmproof.systems.mysql.galera import EACH_COMMIT
 from swarmproof.targets.stores import advice
@@ -63,7 +63,7 @@ def test_what_is_on_by_default_is_advised_only_where_it_was_switched_off() -> No
 def test_advice_is_for_findings_that_the_judge_has() -> None:
     names = {value for name, value in vars(advice).items() if name.isupper() and not name.startswith("_")}
     assert names == {LOST_WRITE, SPLIT_BRAIN, STALE_READ, NOT_STORED, NOT_SYNCED, LOST_UPDATE, REPLICA_READ}
-    assert names == {findings.LOST, findings.SPLIT_BRAIN, findings.STALE} | {
+    assert names == {contradictions.LOST, contradictions.SPLIT_BRAIN, contradictions.STALE} | {
         losses.NOT_STORED,
         losses.NOT_SYNCED,
         store_terms.REPLICA_READ,
