@@ -54,27 +54,22 @@ _UNANSWERED: Final = kinds.NEVER_WORKED | {
     "counter",
     kinds.DUPLICATES,
 }
-_OF_FAILURES: Final = (
-    _UNANSWERED
-    | _FAILED_PARTS
-    | (
-        {
-            kinds.FAILED_REQUESTS,
-            kinds.UNANSWERED_REQUESTS,
-            kinds.SILENCE,
-            ledgers.INDETERMINATE_WRITES,
-            ledgers.STALLED_LEDGER,
-        }
-        | {kinds.DROPPED_CONNECTION, kinds.NOT_HELD}
-        | {
-            kinds.NOTHING_EXAMINED,
-            resources.UNTRIED_RACE,
-            UNTESTED_INVARIANTS,
-            kinds.INCOMPLETE_FINAL_STATE,
-            load.ABORTED_LOAD,
-        }
-    )
-)
+_OF_FAILURES: Final = {
+    *_UNANSWERED,
+    *_FAILED_PARTS,
+    kinds.FAILED_REQUESTS,
+    kinds.UNANSWERED_REQUESTS,
+    kinds.SILENCE,
+    ledgers.INDETERMINATE_WRITES,
+    ledgers.STALLED_LEDGER,
+    kinds.DROPPED_CONNECTION,
+    kinds.NOT_HELD,
+    kinds.NOTHING_EXAMINED,
+    resources.UNTRIED_RACE,
+    UNTESTED_INVARIANTS,
+    kinds.INCOMPLETE_FINAL_STATE,
+    load.ABORTED_LOAD,
+}
 _UNPROVEN: Final = frozenset({"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({kinds.LASTING_OUTAGE, kinds.NO_RECOVERY, kinds.LATE_RECOVERY})
 _DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
