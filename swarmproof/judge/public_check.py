@@ -97,7 +97,7 @@ def as_check(assessment: Assessment) -> Check:
         next_step=assessment.headline.next_step,
         findings=tuple(replace(found, check=assessment.name, details=found.full_text) for found in assessment.findings),
     )
-    check._origin = assessment
+    check._origin = assessment  # type: ignore[misc]  # mypy misses the inherited slots of a dataclass
     return check
 
 

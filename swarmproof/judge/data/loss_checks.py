@@ -52,7 +52,7 @@ def with_loss_counts(own: Assessment, found: Assessment) -> Assessment:
     question = REPLIES if own.verdict == INVALID != found.verdict else DATA
     headline = found.headline if own.verdict == found.verdict == INVALID else own.headline
     return replace(
-        own.with_headline(replace(headline, question=question)),
+        own.with_headline(replace(headline, question=question).with_diagnosis(own.headline.next_step)),
         writes=found.writes,
         evidence=own.evidence | found.evidence,
         examined=found.examined,

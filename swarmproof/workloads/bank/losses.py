@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models.answers import Answers, as_said, rounding
+from swarmproof.judge.models.answers import Assessor, as_said, rounding
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.operations import FAIL, OK
 
@@ -41,10 +41,10 @@ def losses(events: Sequence[Event], start_ns: int | None = None) -> Losses:
         found.not_checked += (f"{plural(early, 'transfer')} concurrent with the first read of the balances",)
     _note_cancelling(found, done)
     found.reason = f"the final balances agree with {plural(len(done), 'acknowledged transfer')}"
-    answers = Answers(NAME, events, ("transfer", "read"), start_ns)
+    assessor = Assessor(NAME, events, ("transfer", "read"), start_ns)
     reads = sorted((read for of_key in final.of.values() for read in of_key), key=lambda read: read.call_ns)
     for read in {frozenset(read.value.items()): read for read in reads}.values():
-        _compare(answers, first, transfers, read, found)
+        _compare(assessor, first, transfers, read, found)
     return found
 
 
@@ -59,7 +59,7 @@ def _problem(first: Event, transfers: Sequence[Event]) -> str:
     return ""
 
 
-def _compare(answers: Answers, first: Event, transfers: Sequence[Event], read: Event, found: Losses) -> None:
+def _compare(assessor: Assessor, first: Event, transfers: Sequence[Event], read: Event, found: Losses) -> None:
     """Put into `found` what this final read lacks, if that is more than any other does."""
     sure: list[_Move] = []
     optional: list[_Move] = []
@@ -97,7 +97,7 @@ def _compare(answers: Answers, first: Event, transfers: Sequence[Event], read: E
     )
     if optional:
         sentence += f", and no outcome of {plural(len(optional), 'transfer')} in doubt explains all balances"
-    found.example = answers.wrong("lost transfers", sentence, first, read).counterexample
+    found.example = assessor.violation("lost transfers", sentence, first, read).counterexample
 
 
 def _flows(moves: Iterable[_Move]) -> tuple[dict[str, float], dict[str, float]]:

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses, end_ns
 from swarmproof.judge.foreign.events import LARGEST, Event
-from swarmproof.judge.models.answers import Answers
+from swarmproof.judge.models.answers import Assessor
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.operations import FAIL, OK
 
@@ -77,8 +77,8 @@ def losses(events: Sequence[Event], initial: Any = None, start_ns: int | None = 
     if examples:
         bound = "at least " if found.at_least or found.undecided else ""
         found.reason = f"{bound}{grouped(found.lost)} of {total} {'is' if found.lost == 1 else 'are'} lost"
-        answers = Answers(NAME, events, list({event.what for event in events}), start_ns)
-        found.example = _example(answers, *min(examples, key=lambda one: one[1].event.call_ns))
+        assessor = Assessor(NAME, events, list({event.what for event in events}), start_ns)
+        found.example = _example(assessor, *min(examples, key=lambda one: one[1].event.call_ns))
     return found
 
 
@@ -198,13 +198,13 @@ def _passed_over(by_call: list[_Version], seen: _Version, read: Event) -> list[_
     return [one for one in (*seen.children, *by_call[begin:end]) if end_ns(one.event) < read.call_ns]
 
 
-def _example(answers: Answers, key: Any, lost: _Version, witness: Event, seen: _Version) -> dict[str, Any] | None:
+def _example(assessor: Assessor, key: Any, lost: _Version, witness: Event, seen: _Version) -> dict[str, Any] | None:
     older = "no value" if seen.value is None else f"the older {seen.value!r}"
     later = (
         f"the final read found {older}"
         if witness.final
-        else f"a transaction that began {answers.at(witness.call_ns)} found {older} and overwrote it"
+        else f"a transaction that began {assessor.at(witness.call_ns)} found {older} and overwrote it"
     )
-    sentence = f"the write of {lost.value!r} to {key} was acknowledged {answers.at(end_ns(lost.event))}; {later}"
+    sentence = f"the write of {lost.value!r} to {key} was acknowledged {assessor.at(end_ns(lost.event))}; {later}"
     proof = [event for event in (seen.event, lost.event, witness) if event is not _BEGINNING]
-    return answers.wrong("lost write", sentence, *proof).counterexample
+    return assessor.violation("lost write", sentence, *proof).counterexample

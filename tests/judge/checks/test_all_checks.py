@@ -9,7 +9,7 @@ from tests.support.processes import ROOT
 
 def test_every_check_is_run_and_documented() -> None:
     modules = [import_module(module.name) for module in walk_packages(checks.__path__, f"{checks.__name__}.")]
-    found = {module.NAME: module.check for module in modules if hasattr(module, "NAME")}
+    found = {module.NAME: module.assess for module in modules if hasattr(module, "NAME")}
     assert set(found.values()) == set(judging.CHECKS)
     assert len(found) == len(judging.CHECKS)
     manual = (ROOT / "docs/reference/verdicts.md").read_text(encoding="utf-8")

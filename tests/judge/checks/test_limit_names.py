@@ -91,4 +91,4 @@ def test_the_result_names_the_request_that_a_last_word_selected(tmp_path: Path) 
 @pytest.mark.parametrize(("name", "suggested"), [("pay", "{GET /pay}"), ("refund", "")])
 def test_a_part_of_a_name_fails_and_gets_the_whole_one(tmp_path, name, suggested):
     check = thresholds(tmp_path, f"p95{{{name}}} < 1s")
-    assert (check.verdict, "".join(check.reason.next_step.partition("{")[1:])) == (MISSED, suggested)
+    assert (check.verdict, "".join(check.next_step.partition("{")[1:])) == (MISSED, suggested)

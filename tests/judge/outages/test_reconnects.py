@@ -256,7 +256,7 @@ def test_the_next_step_after_a_restart_depends_on_whom_the_server_blames(status)
     load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
     for _ in range(170):
         load.evidence.note_failed_status(CALL, status)
-    assert ("4xx" in liveness.check(load.case()).reason.next_step) == (status == 401)
+    assert ("4xx" in liveness.check(load.case()).next_step) == (status == 401)
 
 
 def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
@@ -265,7 +265,7 @@ def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
         load.evidence.note_failed_status(CALL, 404)
     check = liveness.check(load.case())
     assert check.verdict == INVALID
-    assert "4xx" not in check.reason.next_step
+    assert "4xx" not in check.next_step
 
 
 @pytest.mark.parametrize(("status", "answer"), [(200, Value.UNKNOWN), (500, Value.YES)])
@@ -300,7 +300,7 @@ def test_files_that_a_fault_spared_do_not_hide_a_possible_loss(kind, first):
 @pytest.mark.parametrize("name", [TICK, "rpc other"])
 def test_only_a_silent_request_may_be_intended(name):
     check = liveness.check(Session().redial().send(CALL, 20).send(name, 20, until_s=5).case())
-    assert (check.verdict, "--tolerate" in check.reason.next_step) == (UNKNOWN, name != TICK)
+    assert (check.verdict, "--tolerate" in check.next_step) == (UNKNOWN, name != TICK)
 
 
 def test_calls_without_a_login_are_not_counted_as_reconnects():

@@ -94,7 +94,7 @@ class Discovery:
         self._drafts[candidate] = recipe = self._find_delete(recipe, made)
         found = self._updates(recipe).learn(made)
         proof, found.reference_path = found.proof, _reference_path(recipe, made)
-        if proof.failure_exchange:
+        if proof.failure and proof.failure_exchange:
             raise Refused(proof.failure.text, proof.failure_exchange)
         self._prove_list(found)
         if recipe.delete and DELETE not in proof.operations:

@@ -15,8 +15,8 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
     """A limit is decided only if both bounds of the recovery time agree, and no unmeasured outage could miss it."""
     at_most_s, remark, at_least_s = recovery_of(case)
     holds = at_most_s is not None and limit.holds(at_most_s)
-    if not holds and limit.is_upper and (why := why_script_may_miss(case, limit.holds)):
-        return Result.unknown(limit, why, at_most_s)
+    if not holds and limit.is_upper and (omission := why_script_may_miss(case, limit.holds)):
+        return Result.unknown(limit, omission, at_most_s)
     if at_least_s is not None and limit.holds(at_least_s) != holds:
         took = f"at least {at_least_s:.2f}" if at_most_s is None else f"between {at_least_s:.2f} and {at_most_s:.2f}"
         return Result.unknown(limit, Message(f"it took {took} s, and no request shows more"), at_most_s)
