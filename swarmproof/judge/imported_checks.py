@@ -9,7 +9,7 @@ from swarmproof.core.message import Message
 from swarmproof.judge.assessment import Assessment, WriteCounts
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.table import kind_of_check
-from swarmproof.judge.public_check import Check, origin_of
+from swarmproof.judge.public_check import Check, is_derived, origin_of
 from swarmproof.judge.questions import DATA, FAILING, INVALID, NOT_CLAIMED, NOTED, UNKNOWN, Question
 from swarmproof.judge.weighing import attach_rulings
 
@@ -20,8 +20,8 @@ def assessment_of(check: Check) -> Assessment:
 
 
 def _convert(check: Check) -> Assessment:
-    # Findings with details came with a check of ours, and a plugin may since have changed its verdict or reason.
-    stated = [finding for finding in check.findings if not finding.details]
+    # Derived findings may be outdated: a plugin can change the verdict or the reason of a built-in check.
+    stated = [finding for finding in check.findings if not is_derived(finding)]
     writes = _write_counts(check, has_findings=bool(stated))
     question = Question(check.question) if check.question else None if writes.acknowledged is None else DATA
     own = next((finding for finding in stated if finding.effect == check.verdict), None)
@@ -53,7 +53,7 @@ def _headline(check: Check, writes: WriteCounts, question: Question | None) -> F
     """Return the finding that the verdict and the reason of a check amount to."""
     next_step = check.next_step if check.verdict in FAILING else ""
     sentence = Message.from_record(check.reason, check.next_step).sentence
-    for derived in (finding for finding in check.findings if finding.details):
+    for derived in filter(is_derived, check.findings):
         if (derived.effect, derived.details) != (check.verdict, check.reason):
             next_step = "" if next_step == derived.next_step else next_step  # it was advice on another result
         elif derived.kind in (derived.check, writes.violation):

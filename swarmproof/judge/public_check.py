@@ -77,7 +77,7 @@ class Check(_Derived):
 
 
 def as_check(assessment: Assessment) -> Check:
-    """Derive the public form. Its findings all have `details`, which distinguishes them from a plugin's."""
+    """Derive the public form, with findings that `is_derived` recognizes."""
     check = Check(
         assessment.name,
         assessment.verdict,
@@ -103,6 +103,11 @@ def as_check(assessment: Assessment) -> Check:
 
 def as_checks(assessments: Iterable[Assessment]) -> list[Check]:
     return list(map(as_check, assessments))
+
+
+def is_derived(finding: Finding) -> bool:
+    """Whether `as_check` made this finding. A plugin's finding names no check, and a stored one has no details."""
+    return bool(finding.check and finding.details)
 
 
 def origin_of(check: Check) -> Assessment | None:

@@ -23,6 +23,7 @@ from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.plugins import Losses
 from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.workloads.ledger.history import LedgerHistory, ReadProblem
 from swarmproof.workloads.queue.checker import QueueChecker
 from swarmproof.workloads.sets.checker import SetsChecker
 from tests.ground_truth import store
@@ -120,3 +121,23 @@ def test_a_renamed_check_keeps_its_counts_and_its_advice():
 def test_released_functions_still_take_and_return_checks():
     checks = with_durability(Check("order", VALID, "fine"), lambda _: Losses("post", 9, 2), [], Asked("no lost writes"))
     assert [(type(check), check.verdict) for check in checks] == [(Check, VALID), (Check, INVALID)]
+
+
+def test_a_released_check_still_converts_to_and_from_a_result():
+    result = Check("order", INVALID, "7 before 6", not_checked=("8",)).to_result()
+    check = Check.from_result(json.loads(json.dumps(result)))
+    assert (check.name, check.verdict, check.reason, check.not_checked) == ("order", INVALID, "7 before 6", ("8",))
+
+
+def test_the_released_problem_of_a_ledger_is_still_a_text():
+    ledger = LedgerHistory(next_steps=["log in"])
+    assert (ledger.problem, ledger.why_unreadable()) == ("", None)
+    ledger.set_problem(ReadProblem.DOUBTFUL, "401; log in")
+    assert (ledger.problem, ledger.why_unreadable()) == ("401; log in", Message("401", "log in"))
+
+
+@pytest.mark.parametrize("details", ["", "note 7 was read before note 6"])
+@pytest.mark.parametrize("effect", [VALID, UNKNOWN, INVALID])
+def test_a_finding_of_a_plugin_counts_with_or_without_details(effect, details):
+    finding = Finding.of("order", effect, "7 before 6", details=details)
+    assert Verdict([Check("order", VALID, "fine", findings=(finding,))]).verdict == effect

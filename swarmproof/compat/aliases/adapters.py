@@ -107,8 +107,23 @@ def check_lost_appends(history: Any) -> Any:
     return losses(history).as_check()
 
 
-def qualify(self: Any, check: Any, workload: str = "") -> Any:
+def check_to_result(self: Any) -> Any:
+    from swarmproof.judge.exports import header_entry
+    from swarmproof.judge.imported_checks import assessment_of
 
+    return header_entry(assessment_of(self))
+
+
+def _check_from_result(cls: Any, result: dict[str, Any]) -> Any:
+    from swarmproof.judge.exports import recorded_check
+
+    return recorded_check(result)
+
+
+check_from_result: Any = classmethod(_check_from_result)
+
+
+def qualify(self: Any, check: Any, workload: str = "") -> Any:
     from swarmproof.judge.imported_checks import assessment_of
     from swarmproof.judge.public_check import as_check
 

@@ -309,6 +309,7 @@ ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
 #: Removed methods, and the function of `adapters` that stands in for each.
 METHODS: Final[dict[str, dict[str, Renamed]]] = {
     "running.search.explore.candidates": {"Candidate": {"ends_by_restart": "ends_by_restart"}},
+    "judge.public_check": {"Check": {"to_result": "check_to_result", "from_result": "check_from_result"}},
     "judge.read_back": {"ReadBack": {"qualify": "qualify"}},
     "judge.case": {"Case": {"late_replicas": "late_replicas"}},
     "judge.counterexamples.proof": {"Proof": {"contradict": "contradict"}},

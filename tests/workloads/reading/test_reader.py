@@ -124,7 +124,7 @@ def test_polling(monkeypatch, at, within_s, faults_ns, copies):
     read = reading.FinalRead(reader, WRITES, None, faults_ns)
     while not read.is_settled and (now := now + 1) < 100:
         read.poll()
-    assert (read.is_settled, read.error, read.snapshot.found.total()) == (True, None, copies)
+    assert (read.is_settled, read.error, read.snapshot.found.total()) == (True, "", copies)
 
 
 @pytest.mark.parametrize("is_stale", [False, True])

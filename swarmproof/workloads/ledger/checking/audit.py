@@ -85,7 +85,7 @@ class Audit:
             return Message(
                 f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes, which may be edits"
             )
-        return ledger.problem
+        return ledger.why_unreadable()
 
     def _compare(self) -> Message | None:
         """Compute the discrepancies, or return why that is impossible."""

@@ -82,7 +82,7 @@ class FinalRead:
         if reader.ignores_ids:
             self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(writes)}.values())[::-1]
         self.snapshot = Snapshot()
-        self.error: Message | None = None
+        self._problem: Message | None = None
         #: Settled: no further read is needed. Closed: none is allowed, because it failed or its time is up.
         self.is_settled = self.is_closed = False
         self._within_s = reader.ledger.within_s or 0.0
@@ -104,7 +104,7 @@ class FinalRead:
 
     def poll(self) -> None:
         began = time.monotonic()
-        if not self.error:
+        if not self._problem:
             self._forget_answers(began)
         answered = len(self.reader.answers)
         try:
@@ -112,9 +112,9 @@ class FinalRead:
         except Exception as error:
             if len(self.reader.answers) > answered:
                 self._failing_since = time.monotonic()
-            elif not self.error:
+            elif not self._problem:
                 self._failing_since = began
-            self.error = problem_of(error)
+            self._problem = problem_of(error)
             self._may_repeat &= not self._agreeing  # the repetitions may have met a rate limit
             patience_s = max(RECOVERY_S, self._within_s) if self.reader.is_proved else UNPROVED_S
             is_hopeless = isinstance(error, BrokenReader) or time.monotonic() - self._failing_since > patience_s
@@ -127,7 +127,12 @@ class FinalRead:
         began = time.monotonic()
         self.poll()
         for _ in range(_REPEATS):
-            if self.error or self._missing or not (self._expected and self._may_repeat) or self._agreeing >= _REPEATS:
+            if (
+                self._problem
+                or self._missing
+                or not (self._expected and self._may_repeat)
+                or self._agreeing >= _REPEATS
+            ):
                 return
             is_short = self._agreeing <= _FEW_REPEATS and self.reader.ledger.read is not None
             if time.monotonic() - began > (_SLOW_REPEATS_S if is_short else budget_s):
@@ -159,7 +164,7 @@ class FinalRead:
         if pages := reader.pages_read():
             snapshot = self._series.add(snapshot, pages)
             self._values.add(snapshot)
-            if is_list or not self.error:  # after a failed read, some lookups are older
+            if is_list or not self._problem:  # after a failed read, some lookups are older
                 self._lateness.add(int(began * 1e9), (one for one in self._writes if not snapshot.has(one)), pages)
         expected = list(filter(self._is_required, self._writes))
         if not self._first_at or len(expected) > len(self._expected):
@@ -168,7 +173,7 @@ class FinalRead:
         if is_first or snapshot != self.snapshot or expected != self._expected:
             self._changed_at, self._agreeing = began, 0
         self._agreeing += 1
-        self.snapshot, self.error, self._expected, self._last_at = snapshot, None, expected, began
+        self.snapshot, self._problem, self._expected, self._last_at = snapshot, None, expected, began
         self._missing = sum(not snapshot.has(write) for write in expected)
         has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
         self._reads_past_deadline = self._reads_past_deadline + 1 if began >= self._deadline else 0
@@ -211,11 +216,16 @@ class FinalRead:
     @property
     def is_only_confirming(self) -> bool:
         """Whether all was found, and no deadline has to be waited for."""
-        return not (self.error or self._missing or self._values.behind or self._within_s)
+        return not (self._problem or self._missing or self._values.behind or self._within_s)
+
+    @property
+    def error(self) -> str:
+        """Why the last read failed; "" if it did not."""
+        return self._problem.text if self._problem else ""
 
     def progress(self) -> str:
-        if self.error:
-            return f"{'no' if self.is_settled else 'retrying the'} final read: {self.error.text}"
+        if self._problem:
+            return f"{'no' if self.is_settled else 'retrying the'} final read: {self.error}"
         text = f"found {len(self._expected) - self._missing} of {len(self._expected)} required writes"
         if behind := len(self._values.behind):
             text += f", and {behind} not as last edited"
@@ -233,7 +243,7 @@ class FinalRead:
     def record(self, log: LedgerLog, number: int) -> None:
         snapshot = self.snapshot
         if old := (self.reader.baseline & snapshot.found.keys()) - {one.ref for one in self._edits.adopted}:
-            self.error = Message(
+            self._problem = Message(
                 f"the reader listed {len(old)} of this test's refs or ids, such as {redact(repr(min(old))):.60}, "
                 "before the load began, so old rows cannot be told from new ones",
                 "use the refs that write() generates",
@@ -243,14 +253,14 @@ class FinalRead:
             listed = (one for one in self._edits.adopted if one.ref in self.reader.baseline)
             if write := next(chain(filter(snapshot.has, [*self._expected, *edited]), listed), None):
                 log.proof(write.ref)
-            elif edited and not (self._expected or self.error):
+            elif edited and not (self._expected or self._problem):
                 text = f"it found no entry before all had been deleted, among {snapshot.rows} values"
                 log.proof(None, error=text, next_step="keep some")
             else:
-                problem = self.error or proof_problem(self._expected, snapshot, self.reader.listener)
+                problem = self._problem or proof_problem(self._expected, snapshot, self.reader.listener)
                 log.proof(None, error=problem.sentence, next_step=problem.next_step)
-        if self.error:
-            log.fail_read(number, self.error.sentence, self.error.next_step)
+        if self._problem:
+            log.fail_read(number, self._problem.sentence, self._problem.next_step)
             return
         is_lookup = self.reader.ledger.lookup is not None
         doubt = self._doubt() or Message("")
