@@ -7,10 +7,7 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.judge.finding import Finding, LostWrites
-from swarmproof.judge.kinds import (
-    FAULTS,
-    NOTHING_EXAMINED,
-)
+from swarmproof.judge.kinds import FAULTS, NOTHING_EXAMINED
 from swarmproof.judge.kinds.table import KINDS, default_next_step, kind_of
 from swarmproof.judge.questions import (
     DATA,
@@ -182,9 +179,8 @@ def _follows_from(finding: Finding, cause: Finding) -> bool:
         return False
     if finding.kind == cause.kind:  # two checks have seen the same thing
         subjects = {finding.subject, cause.subject} - {""}
-        is_general = (
-            finding.effect == UNKNOWN and kind_of(finding.kind).is_observation
-        )  # such as a load that tested no invariant
+        # An observation can concern all subjects, such as a load that tested no invariant.
+        is_general = finding.effect == UNKNOWN and kind_of(finding.kind).is_observation
         return finding.check != cause.check and (is_general or len(subjects) < 2) and not finding.loss
     if finding.effect == INVALID and finding.question in (REPLIES, DATA) and cause.question != DATA:
         return False  # no outage excuses a wrong result

@@ -227,11 +227,9 @@ class Verdict:
             elif check.verdict == NOT_CLAIMED:
                 clauses.append(f"not {_STRONGER[check.name]}{check.brief and ': '}{check.brief}")
             elif check.verdict == VALID:
-                return (
-                    clauses
-                    if _STRONGER[check.name] == self.claims
-                    else [*clauses, f"it was {_STRONGER[check.name]}, too"]
-                )
+                if _STRONGER[check.name] != self.claims:
+                    clauses.append(f"it was {_STRONGER[check.name]}, too")
+                break
         return clauses
 
     def to_json(self) -> dict[str, Any]:

@@ -56,9 +56,8 @@ def check_sequential(history: History, known: Linearizability) -> Sequential:
     layout = _Layout(history, known, keys)
     result.back += layout.back
     for earlier, later in layout.back:
-        result.findings.setdefault(
-            int(history.key[later]), Contradiction(int(history.key[later]), BACK, (earlier, later))
-        )
+        key = int(history.key[later])
+        result.findings.setdefault(key, Contradiction(key, BACK, (earlier, later)))
     doubtful = known.lineage.relaxed | set(known.lineage.undecided) | set(history.key[history.is_untold].tolist())
     for key in keys:
         if key in result.findings:

@@ -242,9 +242,8 @@ class _Evaluation:
                 return UNDECIDED, Message(
                     f"it returned a value of type {type(result).__name__}", "assert, or return a bool"
                 )
-            outcome, message = (
-                (HELD, Message("")) if result is None or result else (VIOLATED, Message("it returned False"))
-            )
+            outcome = HELD if result is None or result else VIOLATED
+            message = Message("" if outcome == HELD else "it returned False")
         doubt = problem_of(client.error) if client.error else client.doubt(has_held=outcome == HELD)
         return (UNDECIDED, doubt) if doubt else (outcome, message)
 

@@ -37,12 +37,8 @@ class ListAppendChecker(Checker):
         listed = events.others.get(self.name)
         found = results_of(self, listed, asked) if listed else assess_appends(events.packed, asked)
         if all(check.name != DURABILITY for check in found):  # unlike a history file, a run must have final reads
-            found.append(
-                Assessment(
-                    DURABILITY,
-                    [Finding.of(DURABILITY, UNKNOWN, "there was no final read, so the appends were not verified")],
-                )
-            )
+            finding = Finding.of(DURABILITY, UNKNOWN, "there was no final read, so the appends were not verified")
+            found.append(Assessment(DURABILITY, [finding]))
         return found
 
     def assess_file(
@@ -73,6 +69,5 @@ def assess_appends(history: Transactions, asked: Asked) -> list[Assessment]:
     done[list(history.final)] = False
     examined = examined_of(int(done.sum()), "transactions", nodes, period, replace(asked, start_ns=moments.origin_ns))
     read = {one.node for one in history.final.values() if one.status == OK}
-    return [
-        with_examined(one, examined, read, has_writes=bool(done[history.appends.transaction].any())) for one in checks
-    ]
+    has_writes = bool(done[history.appends.transaction].any())
+    return [with_examined(check, examined, read, has_writes=has_writes) for check in checks]

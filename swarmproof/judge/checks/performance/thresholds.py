@@ -16,11 +16,7 @@ from swarmproof.core.message import Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits
-from swarmproof.judge.checks.performance.evidence import (
-    outnumbered_waits,
-    why_unproven,
-    why_weak,
-)
+from swarmproof.judge.checks.performance.evidence import outnumbered_waits, why_unproven, why_weak
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory

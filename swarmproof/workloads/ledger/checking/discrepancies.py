@@ -73,11 +73,14 @@ class Uncertainty(NamedTuple):
 
 
 class Conclusion(NamedTuple):
-    verdict: str
     #: For each kind that was looked for, the discrepancies that are not in doubt.
     proven: Mapping[str, Sequence[Discrepancy]]
     #: In the order of their causes.
     doubts: Sequence[Uncertainty]
+
+    @property
+    def verdict(self) -> str:
+        return INVALID if self.violated else UNKNOWN if self.doubts else VALID
 
     @property
     def gap(self) -> Message | None:
@@ -101,5 +104,4 @@ def conclude(discrepancies: Mapping[str, Sequence[Discrepancy]], doubts: Iterabl
         kind: [discrepancy for discrepancy in found if discrepancy not in doubted]
         for kind, found in discrepancies.items()
     }
-    is_violated = any(found for kind, found in proven.items() if kind != STALE_READS)
-    return Conclusion(INVALID if is_violated else UNKNOWN if ordered else VALID, proven, ordered)
+    return Conclusion(proven, ordered)

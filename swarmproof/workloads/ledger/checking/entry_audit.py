@@ -71,9 +71,8 @@ class EntryAudit:
         self.discrepancies: dict[str, list[Discrepancy]] = {kind: [] for kind in EDIT_KINDS}
         counted_once: set[tuple[str, str, int]] = set()
         for discrepancy in sorted(found, key=lambda discrepancy: discrepancy.step.call_ns):
-            at_ns = {STALE_READS: discrepancy.read.call_ns, WRONG_CONTENTS: 0}.get(
-                discrepancy.kind, discrepancy.step.call_ns
-            )
+            step = discrepancy.read if discrepancy.kind == STALE_READS else discrepancy.step
+            at_ns = 0 if discrepancy.kind == WRONG_CONTENTS else step.call_ns
             if (key := (discrepancy.kind, discrepancy.key, at_ns)) not in counted_once:
                 counted_once.add(key)
                 self.discrepancies[discrepancy.kind].append(discrepancy)

@@ -89,10 +89,8 @@ def entry_name(ref: str, server_id: str | None) -> str:
 
 
 def sentence(discrepancy: Discrepancy, writes: Writes, asked: Asked) -> str:
-    step, key = (
-        discrepancy.step,
-        redact(entry_name(discrepancy.key, None if discrepancy.row is None else writes.ids[discrepancy.row])),
-    )
+    step, row = discrepancy.step, discrepancy.row
+    key = redact(entry_name(discrepancy.key, None if row is None else writes.ids[row]))
     subject = key if discrepancy.field == WHOLE else f"{redact(discrepancy.field)} of {key}"
     if step.kind == DELETE:
         did = f"the deletion of {key}"

@@ -123,9 +123,8 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
     """A count is None if it is unknown."""
     ledger, outcomes = audit.ledger, audit.outcomes.copy()
     if injected := conclusion.doubt(Cause.INJECTED):
-        outcomes[np.array([found.row for found in injected.discrepancies if found.kind != DUPLICATED], int)] = (
-            INDETERMINATE
-        )
+        rows = [found.row for found in injected.discrepancies if found.kind != DUPLICATED]
+        outcomes[np.array(rows, int)] = INDETERMINATE
     facts: dict[str, Any] = {
         LEDGER: audit.name,
         "follows": ledger.follows,
