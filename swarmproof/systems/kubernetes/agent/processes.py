@@ -13,8 +13,8 @@ from swarmproof.systems.kubernetes.agent.inside.tracing import COUNT, KILL, PAUS
 from swarmproof.targets.kubernetes_api import Object
 from swarmproof.targets.runtime.errors import TargetError
 
-#: The kubelet looks for exited containers once a second, and then updates the pod.
-_EXIT_REPORTED_WITHIN_S: Final = 4.0
+#: The kubelet looks for exited containers once a second, and then updates the pod. On a busy node that takes seconds.
+_EXIT_REPORTED_WITHIN_S: Final = 10.0
 _POLL_S: Final = 0.2
 
 
