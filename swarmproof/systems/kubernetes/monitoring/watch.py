@@ -17,6 +17,7 @@ _ROUND_S: Final = 5
 #: A watch that continues this soon replays what it has missed with nearly the right times.
 _TOLERATED_GAP_NS: Final = 2_000_000_000
 _AGAIN_S: Final = 0.25
+_POLL_S: Final = 0.01
 _MAX_GAPS: Final = 100
 _TOO_OLD: Final = 410
 
@@ -47,8 +48,9 @@ class Watch:
         threading.Thread(target=self._follow, name=f"watch-{self.resource}", daemon=True).start()
 
     def gaps(self) -> list[Gap]:
-        """The periods without evidence."""
-        failing = self._failing
+        """Return the periods without evidence. If the watch has only just failed, wait to see whether it resumes."""
+        while (failing := self._failing) and time.monotonic_ns() - failing.from_ns <= _TOLERATED_GAP_NS:
+            time.sleep(_POLL_S)
         return [*self._gaps, *([failing._replace(to_ns=time.monotonic_ns())] if failing else [])]
 
     def confirm(self, within_s: float) -> None:

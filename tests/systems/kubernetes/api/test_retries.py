@@ -149,3 +149,17 @@ def test_a_throttled_watch_has_a_gap_only_if_something_happened(change, gaps, se
     monkeypatch.setattr(watch, "_TOLERATED_GAP_NS", 0.9e9)
     replies = listing(), (429, "busy", "1"), (200, {"type": change, "object": versioned("new", 10)})
     assert len(followed(server, shop, *replies)[1]) == gaps
+
+
+@pytest.mark.parametrize(("tolerated_s", "gaps"), [(60, 0), (0.1, 1)])
+def test_a_watch_that_is_resuming_has_a_gap_only_if_it_is_late(tolerated_s, gaps, server, shop, monkeypatch) -> None:
+    monkeypatch.setattr(watch, "_TOLERATED_GAP_NS", tolerated_s * 1e9)
+    server.replies += listing(), (410, "expired"), (429, "busy", "1"), listing()
+    closed = threading.Event()
+    events = watch.Watch(shop, "events", lambda *_: None, closed)
+    events.start()
+    try:
+        wait_until(lambda: len(server.requests) >= 3, "the request for a new list")
+        assert len(events.gaps()) == gaps
+    finally:
+        closed.set()
