@@ -56,7 +56,7 @@ def test_fault_waits_for_the_proof_and_ctrl_c_still_reads(tmp_path: Path, worker
     command = json.dumps(f"{sys.executable} {Path(USERS).with_name('application.py')} {{port}}")
     (tmp_path / "plan.toml").write_text(
         f'[[target]]\nkind = "command"\nname = "app"\ncommand = {command}\n'
-        f'[load]\nlocustfile = "{USERS}"\nusers = 1\nrun_time = "2m"\nworkers = {workers}\n'
+        f'[load]\nlocustfile = "{USERS}"\nusers = 1\nrun_time = "2m"\nlogin_wait = "1m"\nworkers = {workers}\n'
     )
     with started(tmp_path, "swarmproof", "run", "plan.toml", "--fault", "pause app @0s for 100s") as process:
         run = wait_for_writes(tmp_path)

@@ -5,6 +5,8 @@ from collections import Counter
 import pytest
 
 from swarmproof import run_plan
+from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run_directory import RunDirectory
 from tests.support.components import require
 from tests.users.http.http2.servers import NODE_SERVER, node, node_log
 
@@ -83,7 +85,8 @@ def test_the_counts_under_a_fault_equal_the_log(tmp_path, fault, outage_s, worke
     assert ledger.acknowledged <= stored <= ledger.acknowledged + ledger.indeterminate
     assert ledger.indeterminate <= USERS * (2 if "kill" in fault else 1), "GOAWAY leaves no write in doubt"
     assert (requests.failed > 0) == ("pause" not in fault)
-    assert outage_s - 0.3 <= result.outages[0].outage_s < outage_s + 2.5
+    (record,) = read_faults(RunDirectory(result.directory))
+    assert outage_s - 0.3 <= result.outages[0].outage_s < (record.healed_ns - record.requested_ns) / 1e9 + 2
 
 
 READERS = """
