@@ -34,7 +34,7 @@ ORDERING = """
 from locust import HttpUser, constant, task
 from swarmproof import Ledger
 
-notes = Ledger("notes", read=lambda client: client.get("/notes").text.split())
+notes = Ledger("notes", read=lambda client: client.get("/notes").text.split(), complete=True)
 
 class Writer(HttpUser):
     wait_time = constant(0.2)
