@@ -39,7 +39,7 @@ def test_help_names_every_command() -> None:
     assert len(listed) == len(app.registered_commands) + len(app.registered_groups)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -86,7 +86,7 @@ def test_a_mistake_is_one_sentence_and_exit_code_3(arguments: list[str], sentenc
     assert done.stderr.count("\n") == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -193,7 +193,7 @@ def test_a_nodes_log_is_printed_for_people_and_a_wrong_folder_is_told(tmp_path: 
     assert len(done.stderr.strip().splitlines()) == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_reader_that_goes_away_is_not_an_invalid_verdict(tmp_path: Path) -> None:
     read_end, write_end = os.pipe()
     os.close(read_end)
@@ -232,7 +232,7 @@ def test_a_machine_on_which_no_thread_can_start_is_a_failure_of_the_harness_and_
     assert done.stderr.splitlines()[-1] == f"error: {OUT_OF_MEMORY}"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("option", [("--model", "keys"), ("--initial", "0")])
 def test_the_options_of_a_history_file_are_refused_for_a_run(tmp_path: Path, option: tuple[str, str]) -> None:
     refused = swarmproof("check", ".", *option, directory=tmp_path)

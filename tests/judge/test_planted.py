@@ -151,7 +151,7 @@ def test_the_planted_lie_is_caught_with_a_short_counterexample(name: str) -> Non
         assert "no order of the operations" not in example["sentence"], example["sentence"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_healthy_twins_are_never_flagged() -> None:
     for seed in range(SEEDS * 3):
         history = simulate(seed, seconds=6.0, clients=8, kills_s=(KILL_S,), unknown=0.02)
@@ -159,7 +159,7 @@ def test_the_healthy_twins_are_never_flagged() -> None:
         assert verdict.verdict == VALID, f"seed {seed}: {verdict.to_json()}"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_lost_write_is_told_in_a_sentence_with_the_fault_beside_it(tmp_path: Path) -> None:
     start_ns = time.monotonic_ns()
     history = simulate(2, seconds=6.0, kills_s=(KILL_S,), start_ns=start_ns)

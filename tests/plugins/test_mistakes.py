@@ -126,7 +126,7 @@ def test_an_option_that_exists_already_is_refused_for_its_own_system_only(tmp_pa
     assert said.startswith(naming("notebook"))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_exceptions_of_a_fault_and_a_checker_make_the_run_unknown(tmp_path):
     edits = [(HEAL, HEAL + "        self.undo(injection); {}[1]\n    def undo(self, injection):\n")]
     assert run(tmp_path, [*edits, (CHECK, CHECK + "        1 / 0\n")], *FAULT, *NOTES).returncode == 2

@@ -26,7 +26,7 @@ def test_echo_comes_back_as_it_went_in_its_codec(codec: Codec, payload: bytes) -
         assert client.receive_exactly(len(sent)) == sent
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_echo_of_the_largest_frame_and_not_a_byte_more() -> None:
     with ServerProcess("envelope") as server:
         with EnvelopeClient(server.address) as client:
@@ -45,7 +45,7 @@ def test_max_frame_bytes_is_an_option() -> None:
         assert client.next_envelope() is None
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("codec", CODECS)
 def test_pipelined_requests_are_all_answered_in_order(codec: Codec) -> None:
     requests = [(n, f"client-1-frame-{n}".encode() * (1 + n % 50)) for n in range(2000)]
@@ -68,7 +68,7 @@ def test_codecs_and_types_may_be_mixed_on_one_connection() -> None:
         assert client.receive_exactly(len(expected)) == expected
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("codec", CODECS)
 def test_request_sent_byte_by_byte_is_answered(codec: Codec) -> None:
     with ServerProcess("envelope") as server, EnvelopeClient(server.address, codec) as client:
@@ -88,7 +88,7 @@ def test_request_cut_at_every_byte_is_answered() -> None:
             assert client.receive_exactly(len(stream)) == stream
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("codec", CODECS)
 @pytest.mark.parametrize("version", [0, 2, 255])
 def test_other_version_gets_an_error_with_its_id_and_the_connection_closes(codec: Codec, version: int) -> None:
@@ -103,7 +103,7 @@ def test_other_version_gets_an_error_with_its_id_and_the_connection_closes(codec
         server.wait_for_log('reason="unsupported protocol version"')
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_unknown_type_gets_an_error_and_the_connection_stays() -> None:
     with ServerProcess("envelope") as server, EnvelopeClient(server.address) as client:
         client.send_envelope(4, b"?", msg_type=MsgType.KV)
@@ -111,7 +111,7 @@ def test_unknown_type_gets_an_error_and_the_connection_stays() -> None:
         assert client.echo(5, b"still here").payload == b"still here"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_log_message_becomes_one_log_line_and_no_reply() -> None:
     with ServerProcess("envelope") as server, EnvelopeClient(server.address) as client:
         client.send_envelope(3, b"disk is\nfull", msg_type=MsgType.LOG)
@@ -145,7 +145,7 @@ def test_client_beyond_capacity_is_told_so_and_others_are_served() -> None:
         wait_until(room, "room after two clients have left")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_more_requests_than_may_be_under_way_are_told_that_the_server_is_busy() -> None:
     limits = ["--service-ms", "200", "--max-in-flight", "2"]
     with ServerProcess("envelope", *limits) as server, EnvelopeClient(server.address) as client:
@@ -159,7 +159,7 @@ def test_more_requests_than_may_be_under_way_are_told_that_the_server_is_busy() 
             assert other.echo(5, b"z").payload == b"z"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_busy_is_said_in_the_codec_of_the_request() -> None:
     limits = ["--service-ms", "1", "--max-in-flight", "0"]
     with ServerProcess("envelope", *limits) as server, EnvelopeClient(server.address, "msgpack") as client:
@@ -167,7 +167,7 @@ def test_busy_is_said_in_the_codec_of_the_request() -> None:
         assert client.receive()[4] == 0x95
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_connection_is_closed_that_completes_no_message_for_the_idle_timeout() -> None:
     with ServerProcess("envelope", "--idle-timeout", "0.3") as server:
         with RawClient(server.address) as silent, EnvelopeClient(server.address) as half:
@@ -177,7 +177,7 @@ def test_connection_is_closed_that_completes_no_message_for_the_idle_timeout() -
         wait_until(lambda: server.log().count('reason="idle timeout"') == 2, "two idle timeouts in the log")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_dripping_bytes_does_not_keep_a_place() -> None:
     with ServerProcess("envelope", "--idle-timeout", "0.4") as server, EnvelopeClient(server.address) as client:
         client.send(struct.pack(">I", 1_000_000))
@@ -213,7 +213,7 @@ def test_busy_connection_outlives_the_idle_timeout() -> None:
             assert busy.echo(2, b"alive").payload == b"alive"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_client_that_never_reads_is_closed_by_the_write_timeout_and_others_are_served() -> None:
     with ServerProcess("envelope", "--write-timeout", "0.3") as server:
         with EnvelopeClient(server.address, receive_buffer_bytes=4096) as deaf, EnvelopeClient(server.address) as good:
@@ -234,7 +234,7 @@ def test_client_that_never_reads_is_closed_by_the_write_timeout_and_others_are_s
         server.wait_for_log('reason="write timeout"')
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_slow_reader_gets_every_reply() -> None:
     """Back-pressure: the server stops reading while its replies wait, and loses none of them."""
     requests = 400
@@ -247,7 +247,7 @@ def test_slow_reader_gets_every_reply() -> None:
         assert received == data
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_half_closed_client_gets_the_replies_under_way() -> None:
     with ServerProcess("envelope", "--service-ms", "100") as server, EnvelopeClient(server.address) as client:
         client.send_envelope(1, b"last words")
@@ -256,7 +256,7 @@ def test_half_closed_client_gets_the_replies_under_way() -> None:
         assert client.next_envelope() is None
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_metrics_equal_what_the_clients_did() -> None:
     with ServerProcess("envelope", "--metrics-port", "0", "--max-clients", "1") as server:
         address = server.logged_address("metrics_listening")

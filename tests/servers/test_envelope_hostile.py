@@ -150,7 +150,7 @@ def test_good_clients_see_no_failure_beside_hostile_ones() -> None:
         assert good_client(server.address, 99) == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(data=st.binary(max_size=400), framed=st.booleans(), cut=st.integers(0, 400))
 def test_garbage_never_ends_the_server(attacked: ServerProcess, data: bytes, framed: bool, cut: int) -> None:
@@ -170,7 +170,7 @@ def test_server_after_garbage_still_answers(attacked: ServerProcess) -> None:
         assert client.echo(1, b"well").payload == b"well"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_flood_of_malformed_clients_is_counted_in_full_but_logged_within_a_budget() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")
@@ -215,7 +215,7 @@ def test_replies_that_nobody_reads_are_bounded_and_others_hear_busy() -> None:
             wait_until(room, "room when the deaf have gone")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_flood_of_connections_is_turned_away_and_the_served_ones_notice_nothing() -> None:
     with ServerProcess("envelope", "--max-clients", "5", "--idle-timeout", "60") as server:
         with EnvelopeClient(server.address) as good:

@@ -51,7 +51,7 @@ def test_success_acknowledges_with_the_raw_bytes_of_the_seed(device: ServerProce
     assert toggle(device.address) == b"ACK"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_framed_acknowledgement_names_its_packet() -> None:
     with ServerProcess("f00d", "--ack", "framed") as device, RawClient(device.address) as client:
         packets = [packet(f"D{n}") for n in range(500)]
@@ -64,14 +64,14 @@ def test_framed_acknowledgement_names_its_packet() -> None:
         assert acknowledged == [sent.msg_id for sent in packets]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_raw_acknowledgements_of_pipelined_packets_are_as_many(device: ServerProcess) -> None:
     with RawClient(device.address) as client:
         client.send(b"".join(encode_packet(packet()) for _ in range(100)))
         assert client.receive_exactly(300) == b"ACK" * 100
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_packet_sent_byte_by_byte_is_acknowledged(device: ServerProcess) -> None:
     with RawClient(device.address) as client:
         for byte in encode_packet(packet()):
@@ -79,7 +79,7 @@ def test_packet_sent_byte_by_byte_is_acknowledged(device: ServerProcess) -> None
         assert client.receive_exactly(3) == b"ACK"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_delay_acknowledges_later() -> None:
     with ServerProcess("f00d", "--mode", "DELAY", "--delay-ms", "300") as device:
         start_s = time.monotonic()
@@ -107,7 +107,7 @@ def test_disconnect_accepts_and_closes() -> None:
                 assert client.closed_by_server()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_timeout_never_answers_and_keeps_the_connection() -> None:
     with ServerProcess("f00d", "--mode", "TIMEOUT", "--admin-port", "0") as device:
         assert toggle(device.address, timeout_s=0.3) is None
@@ -116,7 +116,7 @@ def test_timeout_never_answers_and_keeps_the_connection() -> None:
         assert [(kept["opcode"], kept["mode"]) for kept in packets] == [("toggle", "TIMEOUT")]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_reject_refuses_connections_and_ends_those_that_there_are(device: ServerProcess) -> None:
     with RawClient(device.address) as client:
         client.send(encode_packet(packet()))
@@ -129,14 +129,14 @@ def test_reject_refuses_connections_and_ends_those_that_there_are(device: Server
     assert toggle(device.address) == b"ACK"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_reject_keeps_the_port_from_other_programs(device: ServerProcess) -> None:
     switch(device, "REJECT")
     with pytest.raises(OSError, match="in use"):
         socket.create_server(device.address)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_device_may_begin_with_reject_and_says_its_address() -> None:
     with ServerProcess("f00d", "--mode", "REJECT", "--admin-port", "0") as device:
         with pytest.raises(ConnectionRefusedError):
@@ -145,7 +145,7 @@ def test_device_may_begin_with_reject_and_says_its_address() -> None:
         assert toggle(device.address) == b"ACK"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_script_first_attempt_disconnect_then_success() -> None:
     with ServerProcess("f00d", "--script", "DISCONNECT,SUCCESS") as device:
         with RawClient(device.address) as client:
@@ -154,7 +154,7 @@ def test_script_first_attempt_disconnect_then_success() -> None:
         assert toggle(device.address) == b"ACK"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_script_first_attempt_timeout_then_success() -> None:
     with ServerProcess("f00d", "--script", "TIMEOUT,SUCCESS") as device:
         assert toggle(device.address, timeout_s=0.3) is None
@@ -174,7 +174,7 @@ def test_script_counts_packets_on_one_connection_too() -> None:
             assert client.closed_by_server()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_script_refuses_for_some_time() -> None:
     with ServerProcess("f00d", "--script", "SUCCESS,REJECT:0.3,SUCCESS") as device:
         assert toggle(device.address) == b"ACK"
@@ -190,7 +190,7 @@ def test_script_refuses_for_some_time() -> None:
         wait_until(serves, "the device coming back")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_modes_can_change_while_it_runs_as_text_and_as_json(device: ServerProcess) -> None:
     admin = device.logged_address("admin_listening")
     expected = {"mode": "SUCCESS", "script": ["SUCCESS"], "delay_s": 2.0, "ack": "raw"}
@@ -205,7 +205,7 @@ def test_modes_can_change_while_it_runs_as_text_and_as_json(device: ServerProces
     assert toggle(device.address) == b"ACK"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("body", "sentence"),
     [
@@ -286,7 +286,7 @@ def test_decode_errors_are_counted_by_reason_and_close_that_connection_only(devi
     assert counts["decode_errors"] == dict.fromkeys(GARBAGE, 1)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_metrics_have_the_names_of_the_seed_and_equal_what_the_client_did(device: ServerProcess) -> None:
     for _ in range(3):
         assert toggle(device.address, packet("A")) == b"ACK"
@@ -336,7 +336,7 @@ def test_half_a_packet_then_silence_is_closed_by_the_idle_timeout() -> None:
         assert metric(metrics(device), sample) == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_half_closed_client_gets_its_delayed_acknowledgement() -> None:
     with ServerProcess("f00d", "--mode", "DELAY", "--delay-ms", "100") as device, RawClient(device.address) as client:
         client.send(encode_packet(packet()))
@@ -363,7 +363,7 @@ def test_many_devices_at_once_are_all_acknowledged(device: ServerProcess) -> Non
         client.close()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_modes_switched_under_load_never_end_the_device(device: ServerProcess) -> None:
     stop = threading.Event()
 
@@ -388,7 +388,7 @@ def test_modes_switched_under_load_never_end_the_device(device: ServerProcess) -
     assert "internal_error" not in device.log()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_command_line_refuses_a_wrong_script_with_a_sentence() -> None:
     with pytest.raises(AssertionError, match="write MODE"):
         ServerProcess("f00d", "--script", "SUCCESS,NONSENSE")

@@ -25,7 +25,7 @@ def test_metrics_are_prometheus_text(name: str) -> None:
         assert all(line.startswith("# HELP ") for line in text.splitlines() if line.startswith("# H"))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_clients_are_listed_with_their_own_counters() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")
@@ -52,7 +52,7 @@ def test_a_list_of_clients_that_is_cut_says_how_many_are_missing() -> None:
     assert (len(of_two_workers), of_two_workers[-1]) == (2 * MAX_LISTED_CLIENTS + 1, {"not_listed": 14})
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_metrics_port_in_use_is_one_sentence_and_exit_code_3() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         taken = server.logged_address("metrics_listening")[1]
@@ -60,7 +60,7 @@ def test_metrics_port_in_use_is_one_sentence_and_exit_code_3() -> None:
             ServerProcess("envelope", "--metrics-port", str(taken))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_rude_visitors_do_not_end_the_server() -> None:
     with ServerProcess("envelope", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")

@@ -32,7 +32,7 @@ def test_server_says_one_line_and_ends_with_0_on_a_signal(name: str, number: int
         assert server.popen.stdout.read() == b""
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("name", SERVERS)
 def test_server_with_a_port_in_use_says_one_sentence_and_ends_with_3(name: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as holder:
@@ -44,7 +44,7 @@ def test_server_with_a_port_in_use_says_one_sentence_and_ends_with_3(name: str) 
     assert f"cannot listen on 127.0.0.1:{port}: the port is already in use" in done.stderr
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_with_a_host_of_another_machine_says_one_sentence_and_ends_with_3() -> None:
     done = run("swarmproof.servers.envelope", "--host", "192.0.2.1", "--port", "0")
     assert done.returncode == 3
@@ -52,7 +52,7 @@ def test_server_with_a_host_of_another_machine_says_one_sentence_and_ends_with_3
     assert "not an address of this machine" in done.stderr
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("name", SERVERS)
 def test_server_help_has_an_example_and_every_limit_has_its_default(name: str) -> None:
     done = run(f"swarmproof.servers.{name}", "--help")
@@ -62,7 +62,7 @@ def test_server_help_has_an_example_and_every_limit_has_its_default(name: str) -
     assert "(default: 5.0)" in " ".join(done.stdout.split())  # the write timeout
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -83,7 +83,7 @@ def test_server_with_a_wrong_option_says_what_is_allowed(arguments: list[str], s
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_on_ipv6_names_its_address_in_brackets() -> None:
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
@@ -120,7 +120,7 @@ def test_server_answers_what_it_received_before_it_ends() -> None:
         assert server.wait() == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_ends_though_a_client_never_closes() -> None:
     with ServerProcess("envelope") as server, RawClient(server.address) as client:
         client.send(b"\0\0")
@@ -142,7 +142,7 @@ def test_server_survives_the_loss_of_its_stdout() -> None:
         process.close()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_out_of_file_descriptors_serves_again_when_there_are_some() -> None:
     code = (
         "import resource, runpy, sys; resource.setrlimit(resource.RLIMIT_NOFILE, (24, 24));"
@@ -167,7 +167,7 @@ def test_wait_until_says_what_it_waited_for() -> None:
         wait_until(lambda: False, "the impossible", deadline_s=0.05)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_server_process_that_does_not_start_shows_its_log() -> None:
     with socket.create_server(("127.0.0.1", 0)) as holder, pytest.raises(AssertionError, match="already in use"):
         ServerProcess("envelope", port=holder.getsockname()[1])

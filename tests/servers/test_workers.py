@@ -28,7 +28,7 @@ def test_workers_share_one_port_and_end_with_the_parent(name: str) -> None:
         assert not any(worker.is_running() for worker in workers)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_every_worker_serves_and_one_metrics_port_tells_the_sum_of_all() -> None:
     with ServerProcess("envelope", "--workers", "2", "--metrics-port", "0") as server:
         total = server.logged_address("metrics_listening")
@@ -83,7 +83,7 @@ def test_part_of_the_counts_is_never_told_as_the_whole() -> None:
         assert http_request(total, "GET", "/metrics")[0] == 200
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_death_of_a_worker_ends_the_server_and_is_said() -> None:
     server = ServerProcess("envelope", "--workers", "2")
     try:
@@ -106,7 +106,7 @@ def test_workers_end_when_the_parent_is_killed() -> None:
         server.close()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_port_of_another_server_with_workers_is_in_use() -> None:
     with ServerProcess("envelope", "--workers", "2") as server:
         with pytest.raises(AssertionError, match="the port is already in use"):
@@ -115,7 +115,7 @@ def test_port_of_another_server_with_workers_is_in_use() -> None:
             ServerProcess("envelope", port=server.port)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_worker_that_cannot_start_ends_the_server_with_a_sentence() -> None:
     with socket.create_server(("127.0.0.1", 0)) as holder:
         port = holder.getsockname()[1]

@@ -29,7 +29,7 @@ def listener(around: Surroundings, **options: object) -> CommandTarget:
     return CommandTarget([sys.executable, "-c", LISTENER], around, name="mine", **options)  # type: ignore[arg-type]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", SCHEMES)
 def test_each_reference_server_answers_at_its_address_when_started(kind: str, around: Surroundings) -> None:
     target = ServerTarget(kind, around)
@@ -43,7 +43,7 @@ def test_each_reference_server_answers_at_its_address_when_started(kind: str, ar
     assert is_free(address.port)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_server_that_was_killed_comes_back_on_the_same_port(around: Surroundings) -> None:
     target = ServerTarget("envelope", around)
     target.start()
@@ -85,7 +85,7 @@ def test_nothing_accepts_at_a_host_that_can_be_no_name(host: str) -> None:
     assert not accepts(host, 9000)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_command_is_ready_when_its_port_accepts(around: Surroundings) -> None:
     target = listener(around)
     target.start()

@@ -11,7 +11,7 @@ from tests.locustfiles.runs import run_locust
 from tests.users.dishonest.f00d_device import DISCONNECT, Device
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("mode", ["--depth=3", "--engine"])
 def test_f00d_counts_its_connections_and_the_attempts_at_each_node(mode, tmp_path):
     with Device((DISCONNECT,), every=20, quota=1) as device, socket.socket() as refusing:

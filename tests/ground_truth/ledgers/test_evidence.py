@@ -20,7 +20,7 @@ from tests.ground_truth.ledgers.cases import INVALID, UNKNOWN, VALID
 from tests.ground_truth.ledgers.shop_cases import CASES, UNDECIDED, WRITES
 from tests.support.processes import ROOT, Process
 
-pytestmark = pytest.mark.further
+pytestmark = pytest.mark.extended
 
 HERE = Path(__file__).parent
 Outcome = tuple[dict[str, Any], dict[str, list[str]]]

@@ -96,7 +96,7 @@ def exit_code(result: LocustRun) -> int:
     return code_without_lag(verdict.exit_code, verdict.to_json())
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("case", "options", "kind", "effect", "code"),
     [

@@ -213,7 +213,7 @@ WORDS = st.sampled_from([":type ", ":invoke", "nil ", '{"type":"ok"}', '{"op":"a
 ENTRIES = st.sampled_from(["{:type :ok :f :read :value 1}", "INFO x - 1 :ok :read 1"])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(
     max_examples=150, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.function_scoped_fixture]
 )
@@ -286,7 +286,7 @@ def as_plain_edn(form: object) -> str:
     return as_edn(form)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("layout", LAYOUTS)
 @settings(max_examples=50, deadline=None, derandomize=True)
 @given(st.tuples(*[st.dictionaries(st.sampled_from([":type", ":f", ":value"]), plain_forms, max_size=3)] * 3))

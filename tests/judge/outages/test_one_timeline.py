@@ -89,7 +89,7 @@ def test_all_outputs_show_the_same_outage(run: RunDirectory, source: str, fails:
     assert {column: page["series"][column] for column in series} == series
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_live_page_shows_an_outage_while_it_lasts(run: RunDirectory, seed: int) -> None:
     bands = {}

@@ -26,7 +26,7 @@ def test_a_silence_of_all_names_is_noticed_whenever_it_begins(begin_s):
         assert result(seed, begin_s, None) == "noted", seed
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("begin_s", [1.5, 2, 3, 12])
 def test_another_phase_of_the_script_is_no_silence(begin_s):
     for seed in range(10):

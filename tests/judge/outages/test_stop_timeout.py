@@ -37,7 +37,7 @@ def test_a_hang_that_outlasts_the_load_is_unknown(begin_s: float, until_s: float
         assert (result_of(checked(case)), recovery_of(case).seconds) == ("unknown", None), seed
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize(("sent_s", "doubts"), [([29.9], 1), ([10, 20], 0), ([10, 29.9], 1)])
 def test_single_hanging_requests_are_no_outage(sent_s: list[float], doubts: int, ending: str) -> None:
@@ -50,7 +50,7 @@ def test_single_hanging_requests_are_no_outage(sent_s: list[float], doubts: int,
         assert [seconds > 11 for seconds, _ in doubts_of(case, ())] == [True] * doubts
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("name", ["GET /export", "POST /logout"])
 def test_slow_requests_may_finish_after_the_load(name: str) -> None:
     for seed in range(10):

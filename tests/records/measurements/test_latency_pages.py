@@ -41,7 +41,7 @@ def test_windows_equal_the_samples_while_more_arrive_in_any_order(
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_memory_does_not_grow_with_the_histograms(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(latency_pages, "BUDGET_BYTES", 500_000)
     store, times = LatencyStore([0, 0]), Histogram.of(np.arange(500))

@@ -126,6 +126,7 @@ def test_the_gateway_carries_a_greeting_a_half_close_a_refusal_and_a_loss(start)
         assert b"502 ENETUNREACH" in connect()[1].read()
 
 
+@pytest.mark.extended
 def test_a_run_loads_and_reads_through_its_pod(tmp_path):
     (tmp_path / "pod").mkdir()
     table = 'host = "http://localhost:{shop.port}"\n[load.kubernetes]\nimage = "a"\ncontext = "b"\nnamespace = "c"'

@@ -150,7 +150,7 @@ def test_a_crash_at_any_operation_loses_nothing_acknowledged() -> None:
             assert remembered(disk) == found, "the second start found something else than the first"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_crash_during_recovery_loses_nothing_acknowledged() -> None:
     total = whole_story()[0].operations
     tried = 0

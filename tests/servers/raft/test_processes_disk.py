@@ -42,8 +42,7 @@ def test_no_write_is_acknowledged_before_a_quorum_has_synced_it(tmp_path: Path) 
             cluster.disk(node).unlink()
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("leader")
+@pytest.mark.extended
 @pytest.mark.parametrize("victim", ["leader", "follower"])
 def test_a_failed_sync_ends_the_node_unheard_and_nothing_acknowledged_is_lost(tmp_path: Path, victim: str) -> None:
     with ClusterWithFaultyDisks(3, tmp_path) as cluster:

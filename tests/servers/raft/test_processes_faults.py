@@ -199,7 +199,7 @@ def test_a_full_disk_stops_the_node_and_nothing_acknowledged_is_lost(tmp_path: P
         assert cluster.read(poor, "k39").value == "v" * 20_000
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_node_with_another_secret_stays_outside(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
         leader = cluster.leader()
@@ -270,7 +270,7 @@ def test_options_that_make_no_sense_together_are_refused(tmp_path: Path, options
     assert sentence in refusal_of(Cluster(3, tmp_path).command(1, *options))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_port_in_use_is_refused(tmp_path: Path) -> None:
     cluster = Cluster(3, tmp_path)
     for ports in (cluster.ports, cluster.peer_ports):
@@ -298,7 +298,7 @@ def test_a_single_node_needs_no_options_and_leaves_nothing_behind() -> None:
     assert not directory.exists()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_single_node_keeps_its_data_where_it_is_told(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     directory = tmp_path / "data"
     for seq in (1, 2):
@@ -317,7 +317,7 @@ def test_a_single_node_keeps_its_data_where_it_is_told(tmp_path: Path, capsys: p
     assert "k = '1,2,'  (version" in text
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_help_has_an_example() -> None:
     for module in ("swarmproof.servers.raft", "swarmproof.servers.raft.inspect"):
         done = subprocess.run(

@@ -107,7 +107,7 @@ class ForgetsClients(KvStateMachine):
         return super().apply(entry, request)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_state_machine_that_forgets_silent_clients_is_caught():
     profile = Profile(clients=4, max_sessions=1, drop=0.1)
     outcomes = (violation_with(seed, profile, Seams(machine=ForgetsClients)) for seed in range(30))
@@ -118,7 +118,7 @@ def test_a_state_machine_that_forgets_silent_clients_is_caught():
         assert violation_with(seed, profile, Seams()) is None
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_disks_fail_with_input_output_errors_and_run_full():
     profile = replace(profile_of(0), troubles=("disk error",))
     told = set()

@@ -210,7 +210,7 @@ def entry_of(index: int, request: KvRequest) -> Entry:
     return Entry(index, 1, kv.encode_request(request._replace(value=None) if request.op == kv.DELETE else request))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(deadline=None)
 @given(st.lists(requests, max_size=40), st.integers(0, 40))
 def test_a_node_restored_from_a_snapshot_answers_like_one_that_saw_everything(
@@ -234,7 +234,7 @@ def test_a_node_restored_from_a_snapshot_answers_like_one_that_saw_everything(
     assert [restored.read(key) for key in "abc"] == [whole.read(key) for key in "abc"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(deadline=None)
 @given(st.lists(requests, max_size=30))
 def test_every_entry_delivered_twice_by_its_client_changes_nothing(history: list[KvRequest]) -> None:

@@ -164,7 +164,7 @@ def test_garbage_never_ends_the_server(attacked: ServerProcess, data: bytes, ope
     assert "internal_error" not in attacked.log()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_half_a_frame_then_reset_is_one_log_line() -> None:
     with ServerProcess("websocket_echo") as server:
         raw = RawWebSocket(server.address)
@@ -181,7 +181,7 @@ def test_health_is_plain_http(attacked: ServerProcess) -> None:
         assert connection.recv(15) == "still a websocket"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_max_message_bytes_is_an_option() -> None:
     with ServerProcess("websocket_echo", "--max-message-bytes", "100") as server, client(server) as connection:
         connection.send("x" * 100)
@@ -193,7 +193,7 @@ def test_max_message_bytes_is_an_option() -> None:
         assert closed.value.rcvd.code == 1009
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_slow_handshake_is_closed() -> None:
     with ServerProcess("websocket_echo", "--handshake-timeout", "0.3") as server:
         with RawClient(server.address) as silent, RawClient(server.address) as half:
@@ -215,7 +215,7 @@ def test_quiet_client_that_answers_pings_stays_and_one_that_does_not_is_closed()
         server.wait_for_log('reason="ping timeout"')
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_sigterm_closes_with_1001_and_waits_for_the_answer() -> None:
     with ServerProcess("websocket_echo") as server:
         with client(server) as connection:
@@ -237,7 +237,7 @@ def test_sigterm_does_not_wait_for_ever_for_a_client_that_ignores_it() -> None:
         assert server.wait() == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_client_beyond_capacity_gets_503() -> None:
     with ServerProcess("websocket_echo", "--max-clients", "1") as server, client(server) as first:
         with pytest.raises(InvalidStatus) as refused:
@@ -249,7 +249,7 @@ def test_client_beyond_capacity_gets_503() -> None:
         assert first.recv(15) == "served"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_compression_is_off_unless_asked_for_and_works_when_it_is() -> None:
     message = "compressible " * 5000
     with ServerProcess("websocket_echo") as server, client(server, compression="deflate") as connection:
@@ -289,7 +289,7 @@ def test_compression_bomb_is_closed_with_1009_and_takes_little_memory() -> None:
         assert psutil.Process(server.pid).memory_info().rss - before < 60 * 2**20
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_origin_and_subprotocol_are_checked_when_configured() -> None:
     options = ["--allow-origin", "https://good.example", "--subprotocol", "echo.v1"]
     with ServerProcess("websocket_echo", *options) as server:
@@ -301,7 +301,7 @@ def test_origin_and_subprotocol_are_checked_when_configured() -> None:
         assert refused.value.response.status_code == 403
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_client_that_never_reads_is_closed_and_others_are_served() -> None:
     with ServerProcess("websocket_echo", "--write-timeout", "0.3") as server, client(server) as good:
         with RawWebSocket(server.address) as deaf:
@@ -324,7 +324,7 @@ def test_client_that_never_reads_is_closed_and_others_are_served() -> None:
         server.wait_for_log('reason="write timeout"')
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_metrics_equal_what_the_clients_did() -> None:
     with ServerProcess("websocket_echo", "--metrics-port", "0") as server:
         address = server.logged_address("metrics_listening")

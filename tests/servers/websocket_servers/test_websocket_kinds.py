@@ -99,7 +99,7 @@ def test_load_server_bounds_what_slow_readers_hold() -> None:
             assert good.recv(15) == "echo?"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_load_server_takes_twenty_thousand_by_default() -> None:
     with ServerProcess("websocket_load") as server:
         connections = [RawWebSocket(server.address) for _ in range(300)]
@@ -132,7 +132,7 @@ def test_flood_is_limited_to_the_burst_and_counted() -> None:
         assert metric(text, "websocket_security_refused_rate_limit_exceeded_total") == len(refused) + 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "text", ["<script>alert(1)</script>", "JAVASCRIPT:x", "eval(1)", "exec('x')", "os.System('x')"]
 )
@@ -159,7 +159,7 @@ def test_client_that_goes_on_is_closed_with_1008() -> None:
         assert closed.value.rcvd.code == 1008
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_cross_origin_is_refused() -> None:
     with ServerProcess("websocket_security", "--allow-origin", "https://app.example") as server:
         with client(server, origin=Origin("https://app.example")) as one:
@@ -222,7 +222,7 @@ def test_wss_serves_with_a_certificate(certificate: tuple[Path, Path]) -> None:
         assert asyncio.run(echoes_over_tls(server.port, trust, "still serving")) == ["still serving"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_slow_tls_reader_gets_everything(certificate: tuple[Path, Path]) -> None:
     ca, chain = certificate
     trust = ssl.create_default_context(cafile=str(ca))
@@ -231,7 +231,7 @@ def test_slow_tls_reader_gets_everything(certificate: tuple[Path, Path]) -> None
         assert asyncio.run(echoes_over_tls(server.port, trust, *sent, pause_s=0.2)) == sent
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_certificate_that_is_none_is_one_sentence(tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.pem"
     wrong.write_text("no certificate")

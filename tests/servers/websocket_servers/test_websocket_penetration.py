@@ -138,8 +138,7 @@ def test_injected_headers_come_back_in_no_answer_and_no_log(
     assert all(re.match(r"\d{4}-\d\d-\d\dT", line) for line in server.log().splitlines()), "no line of theirs"
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("websocket_echo")
+@pytest.mark.extended
 def test_slow_handshakes_are_given_up(server: ServerProcess, good: RawWebSocket) -> None:
     data = request(GOOD)
     with RawClient(server.address) as dripping, RawClient(server.address) as silent, RawClient(server.address) as half:
@@ -213,8 +212,7 @@ def test_storm_of_closes_and_resets_leaves_nobody_behind(server: ServerProcess, 
     wait_until(lambda: metric(http_request(door, "GET", "/metrics")[1], active) == 1, "only the good one to be left")
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("websocket_echo")
+@pytest.mark.extended
 def test_compression_bomb_gets_1009_and_little_memory(server: ServerProcess, good: RawWebSocket) -> None:
     compressor = zlib.compressobj(9, zlib.DEFLATED, -15)
     bomb = (compressor.compress(b"\0" * 64_000_000) + compressor.flush(zlib.Z_SYNC_FLUSH))[:-4]

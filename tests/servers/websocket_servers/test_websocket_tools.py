@@ -109,7 +109,7 @@ def test_failing_and_unknown_tools_have_their_codes(server: ServerProcess) -> No
         assert code_of(client.result("f3", "nosuch")) == "TOOL_NOT_FOUND"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_slow_tool_tells_its_progress_and_does_not_hold_up_others(server: ServerProcess) -> None:
     with ToolClient(server.address) as client:
         client.call("s1", "slow", ms=1500, progress=2, text="slept")
@@ -188,7 +188,7 @@ def test_identical_call_in_flight_is_told_to_come_again(server: ServerProcess) -
 # --- limits
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_session_bucket_lets_fifty_through_then_asks_to_come_again(limited: ServerProcess) -> None:
     with ToolClient(limited.address) as client:
         for number in range(80):
@@ -205,7 +205,7 @@ def test_session_bucket_lets_fifty_through_then_asks_to_come_again(limited: Serv
 EMPTY = ("--session-rate", "0.001", "--address-rate", "0.001", "--global-rate", "0.001")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_every_op_and_what_is_none_takes_from_the_buckets() -> None:
     with ServerProcess(NAME, *EMPTY, "--session-burst", "4", env=TOKEN_ENV) as server:
         with ToolClient(server.address, "asker") as client:
@@ -228,7 +228,7 @@ def test_every_op_and_what_is_none_takes_from_the_buckets() -> None:
         assert metric_of(server, "refused_rate_total") == 4
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("whose", ["address", "global"])
 def test_buckets_of_addresses_and_of_all_are_options(whose: str) -> None:
     with ServerProcess(NAME, *EMPTY, f"--{whose}-burst", "2", env=TOKEN_ENV) as server:
@@ -239,7 +239,7 @@ def test_buckets_of_addresses_and_of_all_are_options(whose: str) -> None:
             assert code_of(client.result("r", "echo", text="x")) == "OVER_CAPACITY"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_call_that_is_too_large_takes_a_token_too() -> None:
     limits = (*EMPTY, "--session-burst", "1", "--max-call-bytes", "1000")
     with ServerProcess(NAME, *limits, env=TOKEN_ENV) as server, ToolClient(server.address) as client:
@@ -247,7 +247,7 @@ def test_a_call_that_is_too_large_takes_a_token_too() -> None:
         assert client.result("next", "echo", text="x")["error"]["message"] == "too many requests"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_how_many_replies_are_kept_and_how_long_are_options() -> None:
     with ServerProcess(NAME, "--max-stored-replies", "1", env=TOKEN_ENV) as server, ToolClient(server.address) as one:
         assert text_of(one.result("r1", "add", a=1, b=1)) == "2"
@@ -283,7 +283,7 @@ def test_eleventh_connection_of_an_address_is_closed_with_1008(limited: ServerPr
         client.close()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_ninth_call_in_flight_of_a_session_is_over_capacity(limited: ServerProcess) -> None:
     with ToolClient(limited.address) as client:
         for number in range(9):
@@ -293,7 +293,7 @@ def test_ninth_call_in_flight_of_a_session_is_over_capacity(limited: ServerProce
         assert {text_of(client.hear()) for _ in range(8)} == {str(number) for number in range(8)}
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_twenty_fifth_call_in_flight_of_all_is_over_capacity(limited: ServerProcess) -> None:
     clients = [ToolClient(limited.address, f"session-{number}") for number in range(4)]
     for number, client in enumerate(clients[:3]):
@@ -307,7 +307,7 @@ def test_twenty_fifth_call_in_flight_of_all_is_over_capacity(limited: ServerProc
     wait_until(lambda: metric_of(limited, "messages_queued") == 0, "calls of closed connections to be cancelled")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_call_too_large_is_refused_and_message_too_large_is_closed() -> None:
     options = ("--max-call-bytes", "1000", "--max-message-bytes", "5000")
     with ServerProcess(NAME, *options, env=TOKEN_ENV) as server, ToolClient(server.address) as client:
@@ -316,7 +316,7 @@ def test_call_too_large_is_refused_and_message_too_large_is_closed() -> None:
         assert client.close_code() == 1009
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_call_in_flight_at_sigterm_is_answered() -> None:
     with ServerProcess(NAME, env=TOKEN_ENV) as server, ToolClient(server.address) as client:
         client.call("c", "slow", ms=60_000)
@@ -328,7 +328,7 @@ def test_call_in_flight_at_sigterm_is_answered() -> None:
         assert server.wait() == 0
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_token_file_is_read_and_a_missing_one_is_one_sentence(tmp_path: object) -> None:
     path = f"{tmp_path}/token"
     with open(path, "w") as file:

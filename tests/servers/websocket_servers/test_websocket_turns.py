@@ -109,7 +109,7 @@ def test_others_are_served_between_frames_that_inflate_a_thousand_times(service:
     assert [(len(echo), set(echo)) for echo in echoes] == [(BOMB_BYTES, {number}) for number in range(BOMBS)]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_client_that_reads_late_gets_every_reply_in_order(service: WebSocketService) -> None:
     late = Client(service, DEFLATE)
     messages = [number.to_bytes(2, "big") + random.Random(number).randbytes(30_000) for number in range(80)]

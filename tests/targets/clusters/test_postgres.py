@@ -57,7 +57,7 @@ def make(guard: Guard, folder: Path, said: list[str]) -> Iterator[Make]:
         one.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_killed_primary_is_replaced_and_rejoins_behind_its_successor(
     make: Make, said: list[str], folder: Path
 ) -> None:

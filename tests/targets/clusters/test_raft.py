@@ -64,7 +64,7 @@ def test_a_cluster_elects_survives_its_leader_and_takes_it_back(around: Surround
     assert all(member.process.state is State.EXITED and is_free(member.port) for member in cluster.members)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_secret_is_private_and_goes_with_the_cluster(around: Surroundings) -> None:
     cluster = RaftTarget(1, around)
     cluster.start()
@@ -117,7 +117,7 @@ def test_a_client_port_in_use_is_one_sentence(around: Surroundings) -> None:
     assert not (around.nodes_dir / "raft.secret").exists()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) -> None:
     cluster = RaftTarget(1, around)
     taken_port = cluster.members[0].port
@@ -127,7 +127,7 @@ def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) 
     cluster.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_node_that_cannot_start_leaves_no_other_running(around: Surroundings) -> None:
     cluster = RaftTarget(3, around, arguments=["--no-such-option"])
     with pytest.raises(TargetNotStarted, match="no-such-option"):
@@ -135,7 +135,7 @@ def test_a_node_that_cannot_start_leaves_no_other_running(around: Surroundings) 
     assert all(member.process.pid is None for member in cluster.members)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_requests_are_pipelined_and_come_back_by_position(around: Surroundings) -> None:
     cluster = RaftTarget(1, around)
     cluster.start()

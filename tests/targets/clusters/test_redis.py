@@ -116,7 +116,7 @@ def test_a_setting_that_redis_does_not_take_is_told_in_its_words(
     assert [member.process.pid for member in redis.members] == [None]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_settings_reach_each_node(around: Surroundings) -> None:
     require("redis-server")
     redis = RedisTarget(1, around, settings={"save": "", "appendonly": True, "maxmemory": 12_000_000})

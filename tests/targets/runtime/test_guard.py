@@ -81,7 +81,7 @@ def test_nothing_is_left_after_an_orderly_end(tmp_path: Path) -> None:
     assert_nothing_left(supervisor)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @also_as_root
 def test_nothing_is_left_when_the_supervisor_is_killed(tmp_path: Path) -> None:
     supervisor = Supervisor("wait", tmp_path)
@@ -93,7 +93,7 @@ def test_nothing_is_left_when_the_supervisor_is_killed(tmp_path: Path) -> None:
     assert_nothing_left(supervisor)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_nothing_is_left_when_its_whole_process_group_is_killed(tmp_path: Path) -> None:
     supervisor = Supervisor("wait", tmp_path)
     os.killpg(supervisor.pid, signal.SIGKILL)
@@ -101,14 +101,14 @@ def test_nothing_is_left_when_its_whole_process_group_is_killed(tmp_path: Path) 
     assert_nothing_left(supervisor)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_nothing_is_left_when_the_supervisor_crashes(tmp_path: Path) -> None:
     supervisor = Supervisor("crash", tmp_path)
     assert supervisor.wait() == -signal.SIGABRT
     assert_nothing_left(supervisor)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @also_as_root
 def test_children_die_with_the_supervisor_even_without_the_watchdog(tmp_path: Path) -> None:
     supervisor = Supervisor("wait", tmp_path)

@@ -92,7 +92,7 @@ def test_a_command_ends_with_a_documented_code(name: str, loss: str, tmp_path: P
         assert process.wait(60) == code
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("loss", "code"), [("pipe", 0), ("full", EXIT_UNREADABLE)])
 def test_the_reader_of_a_raft_log_may_stop_early(loss: str, code: int, tmp_path: Path) -> None:
     (tmp_path / "data").mkdir()

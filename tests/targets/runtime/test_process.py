@@ -91,7 +91,7 @@ def test_an_unexpected_death_is_reported_with_the_last_lines(child: MakeChild, d
     assert re.search(r"child died: it exited with code 7; its log \(.+\) ends with:\n +up\n +out of memory", deaths[0])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_death_that_was_asked_for_is_not_reported(child: MakeChild, deaths: list[str]) -> None:
     for end in ("kill", "terminate", "stop"):
         process = child(SLEEPER)
@@ -116,7 +116,7 @@ def test_a_killed_child_says_what_killed_it_and_starts_again_into_the_same_log(c
     assert process.log_path.read_text() == "up\nup\n"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_line_of_an_earlier_start_does_not_count(child: MakeChild, tmp_path: Path) -> None:
     flag = tmp_path / "second"
     process = child(["sh", "-c", f"[ -e {flag} ] || echo up; exec sleep 300"])
@@ -129,7 +129,7 @@ def test_the_line_of_an_earlier_start_does_not_count(child: MakeChild, tmp_path:
         process.wait_for_line(UP, 0.1)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_paused_child_stands_still_until_it_is_resumed(child: MakeChild) -> None:
     process = child(SLEEPER)
     process.start()
@@ -150,7 +150,7 @@ def test_stop_ends_a_paused_child(child: MakeChild) -> None:
     assert process.describe_end() == "was killed by SIGTERM"
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_stop_kills_a_child_that_ignores_sigterm(child: MakeChild) -> None:
     process = child(IGNORES_TERM)
     process.start()
@@ -231,7 +231,7 @@ def _lives(pid: str) -> bool:
         return False
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_line_is_found_after_megabytes_of_log(child: MakeChild) -> None:
     process = child(["sh", "-c", "yes setup | head -n 500000; echo up; exec sleep 300"])
     process.start()

@@ -76,7 +76,7 @@ def test_every_address_of_the_machine_leads_to_the_run(ports, host):
     assert made.reached() == ["run"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("kind", "code"),
     [
@@ -104,7 +104,7 @@ def test_a_port_without_a_container_is_closed(ports):
     assert made.reached() == []
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("why", ["protocol", "port", "exempt"])
 def test_other_traffic_is_left_alone(ports, why):
     made = ports(protocol="udp" if why == "protocol" else "tcp")
@@ -115,7 +115,7 @@ def test_other_traffic_is_left_alone(ports, why):
     assert made.reached() == ["real"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_address_chooses_among_redirects_of_one_port(ports):
     made = ports(is_served=False)
     made.guard.redirects += [Redirect("tcp", "127.0.0.2", made.port, 0), Redirect("tcp", "::1", made.port, made.to)]
@@ -124,7 +124,7 @@ def test_the_address_chooses_among_redirects_of_one_port(ports):
     assert made.reached() == ["run"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_process_without_privileges_is_redirected(ports):
     made = ports()
     script = f"""

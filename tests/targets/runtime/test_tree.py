@@ -106,14 +106,14 @@ def test_a_pause_stops_all_of_it_and_a_resume_continues_all_of_it(family: ChildP
     assert not family.is_stopped_by_kernel()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_one_that_runs_is_enough_not_to_count_as_paused(family: ChildProcess, tmp_path: Path) -> None:
     family.pause()
     os.kill(pids(tmp_path)[-1], signal.SIGCONT)
     wait_until(lambda: not family.is_stopped_by_kernel(), "the daemon to run")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("end", ["kill", "stop", "own end", "paused"])
 def test_it_has_ended_when_all_of_it_is_gone(end: str, family: ChildProcess, tmp_path: Path) -> None:
     everybody = pids(tmp_path)
@@ -132,7 +132,7 @@ def test_it_has_ended_when_all_of_it_is_gone(end: str, family: ChildProcess, tmp
     )
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("which", [0, 1])
 def test_nothing_is_left_when_a_keeper_is_killed(which: int, family: ChildProcess, tmp_path: Path) -> None:
     tree = family._tree
@@ -153,7 +153,7 @@ time.sleep(300)
 """
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("watched", [True, False])
 def test_nothing_is_left_when_the_supervisor_is_killed(watched: bool, tmp_path: Path) -> None:
     mark = secrets.token_hex(8)

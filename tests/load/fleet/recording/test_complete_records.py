@@ -64,7 +64,7 @@ def server() -> Iterator[Server]:
         thread.join()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [(), pytest.param((*WORKER, "--stop-timeout", "1"), marks=pytest.mark.soak)])
 def test_requests_without_an_event_are_accounted_for(server: Server, tmp_path: Path, options: tuple[str, ...]) -> None:
     classes = ["Plain", "Catching", "Spawning", "Measuring", "Silent", "Thinking", "Unreporting", "Logging", "Raising"]

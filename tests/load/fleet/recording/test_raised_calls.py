@@ -156,8 +156,7 @@ fail_ratio = "< 1%"
 """
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("unreported")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("reports", "workers"), [(False, 0), (True, 0), (False, 2)], ids=["unreported", "reported", "workers"]
 )

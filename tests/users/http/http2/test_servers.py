@@ -32,7 +32,7 @@ def nginx_log(folder, count):
     return [line.split() for line in path.read_text().splitlines()]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("server", [node, haproxy, nginx])
 def test_concurrent_requests_are_each_carried_out_once(server, tmp_path, evidence):
     with server(tmp_path) as url, in_process(Http2User, url) as (user, heard):
@@ -70,7 +70,7 @@ def test_requests_wait_for_a_free_stream(tmp_path):
         assert (heard.good, heard.bad, len(user.client._home._lanes.multiplexer._connections)) == ({"store": 30}, {}, 1)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_refused_or_reset_stream_fails_and_is_not_sent_again(tmp_path):
     with node(tmp_path) as url, in_process(Http2User, url) as (user, _):
         errors = [type(user.client.get(path).error).__name__ for path in ("/", "/refuse", "/reset", "/")]
@@ -78,7 +78,7 @@ def test_a_refused_or_reset_stream_fails_and_is_not_sent_again(tmp_path):
     assert node_log(tmp_path) == [("refused", None), ("stored", None)]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_server_without_alpn_for_it_gets_http1_and_the_run_says_so(tmp_path, evidence):
     with nginx(tmp_path, has_http2=False) as url, in_process(Http2User, url) as (user, heard):
         assert {one.http_version for one in store_at_once(user.client, 30)} == {"HTTP/1.1"}
