@@ -19,16 +19,20 @@ JOINED_WITHIN_S = 30.0
 class Peer:
     """One client: what it sent and has not been used, and what is still to be sent to it."""
 
-    def __init__(self, sock: socket.socket) -> None:
+    def __init__(self, sock: socket.socket, *, is_ready: bool = True) -> None:
         self.sock = sock
         self.received = bytearray()
         self.unsent = bytearray()
         self.state: dict[str, Any] = {}
         self.closing = False
+        #: Whether it is past its handshake, which a misdirected reply would break.
+        self.is_ready = is_ready
 
 
 class MisbehavingServer:
     """`with MyServer(kinds=["flip"], every=10, quota=20) as server:` serves on `server.port`."""
+
+    has_handshake = False
 
     def __init__(self, kinds: tuple[str, ...] = (), every: int = 20, quota: int = 15) -> None:
         self.kinds = list(kinds)
@@ -79,8 +83,9 @@ class MisbehavingServer:
         self._flush(peer)
 
     def another(self, peer: Peer) -> Peer | None:
-        """Some other client that is there."""
-        return next((other for other in self.peers.values() if other is not peer and not other.closing), None)
+        """Return another client that can receive a reply."""
+        others = (other for other in self.peers.values() if other is not peer)
+        return next((other for other in others if other.is_ready and not other.closing), None)
 
     # -- the loop
 
@@ -118,7 +123,7 @@ class MisbehavingServer:
         sock, _ = self._listener.accept()
         sock.setblocking(False)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        peer = Peer(sock)
+        peer = Peer(sock, is_ready=not self.has_handshake)
         self.peers[sock.fileno()] = peer
         self._selector.register(sock, selectors.EVENT_READ)
 

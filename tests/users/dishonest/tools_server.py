@@ -38,6 +38,8 @@ Message = dict[str, Any]
 class ToolsServer(WebSocketServer):
     """hello, call_tool with the reference server's five tools, list_tools."""
 
+    has_handshake = True
+
     def on_message(self, peer: Peer, opcode: int, payload: bytes) -> None:
         message = json.loads(payload)
         if message["op"] == "hello":
@@ -50,7 +52,9 @@ class ToolsServer(WebSocketServer):
 
     def _call(self, peer: Peer, message: Message) -> None:
         request_id, name, arguments = message["request_id"], message["name"], message["arguments"]
-        kind = self.misdeed(possible=tuple(k for k in self.kinds if k in POSSIBLE[name]))
+        peer.is_ready = True
+        other = self.another(peer)
+        kind = self.misdeed(possible=tuple(k for k in POSSIBLE[name] if other or k not in (CROSS, CROSSED_CHUNK)))
         steps = self._steps(name, arguments)
         result = {"op": "call_tool_res", "request_id": request_id, "ok": True}
         result["outputs"] = [{"type": "text", "text": self._text(name, arguments)}]
@@ -65,12 +69,12 @@ class ToolsServer(WebSocketServer):
         elif kind == BOTH:
             result |= failure
         for number, step in enumerate(self._spoiled(steps, kind)):
-            elsewhere = self.another(peer) if kind == CROSSED_CHUNK and number == 0 else None
+            elsewhere = other if kind == CROSSED_CHUNK and number == 0 else None
             self._say(elsewhere or peer, step | {"request_id": request_id})
         if kind == SECOND_HELLO:
             self._say(peer, {"op": "hello_ack", "ok": True, "session_id": "again"})
         if kind != DROP:
-            self._say((self.another(peer) or peer) if kind == CROSS else peer, result)
+            self._say(other if kind == CROSS else peer, result)
         if kind == TWICE:
             self._say(peer, result)
         if kind == PROGRESS_AFTER:
