@@ -334,6 +334,9 @@ class Client(BaseClient):
         call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns or monotonic_ns()
         pace.returned(return_ns)
         if not isinstance(failure, WrongNode):  # a redirected request counts where it ends
+            failure.sent, failure.request_id = request, call.request_id if call_ns else None
+            if reply is not None:
+                failure.received = reply
             recording.failed(name, intended_ns, call_ns, return_ns, failure)
         if observer is not None:
             observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
@@ -356,7 +359,14 @@ class Client(BaseClient):
         return monotonic_ns() - (first_call_ns or call_ns) < self.timeout_s * NS_PER_S
 
     def _end_without_result(
-        self, name: str, intended_ns: int, call: Call, error: BaseException, allow_errors: Collection[int | str]
+        self,
+        name: str,
+        intended_ns: int,
+        call: Call,
+        error: BaseException,
+        allow_errors: Collection[int | str],
+        *,
+        sent: Any,
     ) -> None:
         """For a fast path: record a scheduled, unobserved request as `_request` would. Raises what is no failure."""
         return_ns = call.return_ns or monotonic_ns()
@@ -368,6 +378,9 @@ class Client(BaseClient):
         if allow_error(error, allow_errors):
             self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, response=call.reply)
         else:
+            error.sent, error.request_id = sent, call.request_id
+            if isinstance(error, CheckFailed) and call.error is not error:  # otherwise `reply` is an earlier one
+                error.received = call.reply
             self.recording.failed(name, intended_ns, call.call_ns, return_ns, error)
         self._give_up(self.pace, error, pauses=not call.call_ns)
 

@@ -36,6 +36,12 @@ class BadStatus(CallFailure, ServerRefused):
                 shown = shown.replace(value.decode("latin-1"), HIDDEN)
         words = servers_words(shown[:1_000], "")
         super().__init__(code, details, f"status {code.name}: {words}" if words else f"status {code.name}")
+        self.received, self._block = details, block
+
+    @property
+    def sent_headers(self) -> list[tuple[str, str]]:
+        fields = Decoder().decode(self._block) if len(self._block) < _MAX_SEARCHED_BYTES else ()
+        return [(name.decode("latin-1"), value.decode("latin-1")) for name, value in fields]
 
 
 class DeadlineExceeded(ReplyTimeout):

@@ -146,8 +146,32 @@ class FixedClient(Client):
                 body = decode(body, head.encoding, self.terms.most_body_bytes)
             except RequestFailure as failure:
                 return failure
-        response = Response.of(shot.template, head, body, 0, 0)
-        return judge(shot.recording, shot.key.partition(" ")[2], response, trip, shot.expect)
+        response = _FixedResponse.of(shot.template, head, body, 0, 0)
+        failure = judge(shot.recording, shot.key.partition(" ")[2], response, trip, shot.expect)
+        if failure is not None:
+            response.origin, response.sent_body = (self, shot, request_id), shot.body
+            failure.received = response
+        return failure
+
+
+class _FixedResponse(Response):
+    """Rebuilds its request and decompresses its body only if it becomes an example."""
+
+    origin: tuple[FixedClient, Shot, int]
+
+    def sent_head(self) -> str:
+        client, shot, request_id = self.origin
+        self.sent_data = client.encode_for_engine(request_id, shot)[1]
+        return super().sent_head()
+
+    def received_body(self) -> bytes:
+        (client, shot, _), head, body = self.origin, self.parsed_head, super().received_body()
+        if head is None or not head.encoding or shot.expect is not None:
+            return body
+        try:
+            return decode(body, head.encoding, client.terms.most_body_bytes)
+        except RequestFailure:
+            return b""
 
 
 #: Requests and how often each is sent, in relation to the others.

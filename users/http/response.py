@@ -90,6 +90,7 @@ class Response:
     error: Exception | None = None
     _headers: Any = None
     sent_body = NO_BODY  # that was sent
+    sent_data = b""  # the whole request, unless it was counted as a success at once
     diverted_to = ""  # the unrelated path that a redirect led to
     is_streamed = _has_events = False
 
@@ -109,6 +110,14 @@ class Response:
         response.received_data = data and data[start:]
         response.elapsed_ns = response.first_byte_ns = elapsed_ns
         return response
+
+    def sent_head(self) -> str:
+        """Internal: return the request line and headers as they were sent, or "" if they were not kept."""
+        return self.sent_data[: self.sent_data.find(b"\r\n\r\n")].decode("latin-1")
+
+    def received_body(self) -> bytes:
+        """Internal: return `content`, or b"" if that would read from a stream."""
+        return self.received_data or b""
 
     # -- what came -------------------------------------------------------------------------------------------------
 
@@ -393,9 +402,9 @@ class StreamedResponse(Response):
     @property
     def content(self) -> bytes:
         """The unread part of the body. Waits until it has arrived, and raises RequestFailure if that fails."""
-        if "_whole" not in self.__dict__:
-            self._whole = self.body_stream.read()
-        return self._whole
+        if self.received_data is None:
+            self.received_data = self.body_stream.read()
+        return self.received_data
 
     def _pieces(self, size_bytes: int) -> Iterator[bytes]:
         while piece := self.body_stream.read1(size_bytes):

@@ -213,13 +213,16 @@ class FastHttpSession(SessionState):
                             return response
                     elif not context and recording.listeners == recording.locust_alone:
                         response.unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
+                        response.sent_data = sent
                         return response
+                    response.sent_data = sent
                     manner = Manner(recording, name, catch_response, context)
                     return self._tell(manner, (intended_ns, call_ns, return_ns), response)
 
         trip = Trip(template, body)
         if connection is not None:
             trip.note(connection, connection.call, type(outcome) is Answer)
+            trip.sent = sent if trip.call_ns else b""
             if outcome is None and not isinstance(connection.call.error, NotTaken):
                 trip.resend_after_close(connection)
         trip.streams, trip.name = stream, name
@@ -284,6 +287,7 @@ class FastHttpSession(SessionState):
             response.error = judge(recording, manner.name, response, trip, manner.expect)
             if Diversions.are_counted and trip.answer and (trip.history or trip.answer.head.location):
                 response.diverted_to = diversion(trip.template.url, trip.answer.head.location or response.url)
+        response.sent_data = trip.sent
         if trip.streams and response.error is not None and not (response.is_streamed and response.ok):
             is_timeout = isinstance(failure, ReplyTimeout)
             never_began(recording.operation(manner.name), intended_ns, return_ns, is_timeout=is_timeout)
@@ -337,6 +341,7 @@ class FastHttpSession(SessionState):
         response.sent_body, response.first_byte_ns = sent_body, trip.first_byte_ns - trip.call_ns
         if trip.history:
             response.history = [Response.of(one, sent.head, sent.body, 0, 0) for one, sent in trip.history]
+            response.history[0].sent_body = trip.body
         return response
 
     def _nowhere(self, method: str, url: str) -> Template:

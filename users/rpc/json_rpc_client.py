@@ -100,10 +100,10 @@ class JsonRpcClient(MethodClient):
             else:
                 failure = self._compare(name, result, expect)
         except BaseException as error:
-            self._end_without_result(name, intended_ns, call, error, allow_errors)
+            self._end_without_result(name, intended_ns, call, error, allow_errors, sent=params)
             return None
         if failure is not None:
-            self._end_without_result(name, intended_ns, call, failure, allow_errors)
+            self._end_without_result(name, intended_ns, call, failure, allow_errors, sent=params)
             return None
         return_ns = call.return_ns
         pace.returned(return_ns)

@@ -113,19 +113,19 @@ def find_known(text: str) -> Iterator[Span]:
 
 def remember_secret(value: str) -> None:
     """Hide this value wherever it appears from now on, unless it is so ordinary that it may mean something else."""
-    _add(dict.fromkeys(_forms(value), (0, 0)))
+    _add(dict.fromkeys(forms_of(value), (0, 0)))
 
 
 def remember_recent(value: str) -> bool:
     """As `remember_secret`, for any number of values, which children do not inherit. Returns whether it was added."""
     if _recent.is_fresh(value) or not is_distinctive(value):
         return False
-    _recent.add(_forms(value))
+    _recent.add(forms_of(value))
     _redact_cached.cache_clear()
     return True
 
 
-def _forms(value: str) -> set[str]:
+def forms_of(value: str) -> set[str]:
     """Every spelling of the value and of its distinctive parts."""
     parts = {value, _REST.sub("", value.strip()), unquote(value), *value.split(SEPARATOR), *_PART.findall(value)}
     # A service may log one item, one line or one word of it.

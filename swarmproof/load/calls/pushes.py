@@ -264,6 +264,7 @@ class Inbox:
         if connector.is_reader:
             return
         if failure is not None:
+            failure.received = push
             recording.failed(name, since_ns or now_ns, since_ns or now_ns, now_ns, failure)
             return
         if since_ns is None:

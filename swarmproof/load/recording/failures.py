@@ -31,9 +31,19 @@ _MAX_MESSAGE_CHARS: Final = 1_000
 class RequestFailure(Exception):
     """A request that did not succeed. `str()` is stable text of low cardinality."""
 
+    #: The request's payload, its reply and its id, where the client knows them. `exchanges` makes an example of them.
+    sent: Any = None
+    received: Any = None
+    request_id: Any = None
+
     def __init__(self, text: str) -> None:
         super().__init__(text)
         self.text = text
+
+    @property
+    def sent_headers(self) -> list[tuple[str, str]]:
+        """The request's metadata, in a protocol that has some."""
+        return []
 
     def __repr__(self) -> str:
         return self.text

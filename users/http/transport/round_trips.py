@@ -57,6 +57,7 @@ class Trip:
         "resends",
         "retries",
         "return_ns",
+        "sent",
         "streams",
         "template",
     )
@@ -72,6 +73,7 @@ class Trip:
         self.streams, self.name = False, ""
         self.call_ns = self.first_byte_ns = self.return_ns = 0
         self.request_id: Any = None
+        self.sent = b""  # the last request
         self.connection: BaseConnection | None = None  # the last one
         self.answer: Answer | None = None
         self.last = template, body  # what the answer is to: another request than the first after redirects
@@ -181,7 +183,7 @@ class RoundTrips:
                     connection.open(0.0, connection.terms.connection_timeout_s)
                 was_used = connection.was_used
                 request_id = connection.next_id()
-                data = self._encoder.write(template, body.data, self._cookies, request_id)
+                data = trip.sent = self._encoder.write(template, body.data, self._cookies, request_id)
                 if observed is None:
                     answer = connection.exchange(request_id, data, call)
                 else:

@@ -1,0 +1,175 @@
+"""The credentials of one request, which its reply may quote without a name, escaped or encoded.
+
+They are not remembered for the process: a cookie's value may also be a part of a request's name, or a ledger's key.
+"""
+
+import base64
+import contextlib
+import html
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from itertools import islice
+from typing import Any, Final
+from urllib.parse import parse_qsl, unquote
+
+from swarmproof.core.redaction.known import find_all, forms_of
+from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random, may_be_secret
+from swarmproof.core.redaction.patterns import Span, find_secrets
+from swarmproof.core.redaction.pieces import Pieces
+
+#: These bound the work for a bulk upload. Of a longer text, both ends are searched.
+_MAX_BODY_CHARS: Final = 32 * 1024
+_MAX_MEMBERS: Final = 2_000
+_MAX_VALUES: Final = 100
+_MAX_VALUE_CHARS: Final = 4 * 1024
+#: A reply may quote a URL within JSON within HTML.
+_MAX_ESCAPINGS: Final = 3
+
+_ESCAPE: Final = re.compile(
+    r"(?:%[0-9a-fA-F]{2})+|(?:\\x[0-9a-fA-F]{2})+|(?:\\u[0-9a-fA-F]{4})+|\\[\"'\\/]|&#?\w{1,8};|\x1b\[[0-9;]*m|\x00"
+)
+_FORM_PART: Final = re.compile(r'; name="([^"\r\n]{1,100})"[^\r\n]{0,300}\r\n(?:[^\r\n]+\r\n){0,3}\r\n([^\r\n]+)')
+_PARAMETER: Final = re.compile(r'="?([^\s",]+)')
+
+
+class Credentials:
+    """Finds secrets as `redact` does, and also these values."""
+
+    def __init__(self, values: Iterable[str] = ()) -> None:
+        readings = (reading for value in values for reading in (value, unquote(value)))
+        given = islice(dict.fromkeys(filter(str.strip, readings)), _MAX_VALUES)
+        self.values = [value[:_MAX_VALUE_CHARS] for value in given]
+
+    @classmethod
+    def of_request(
+        cls, urls: Iterable[str], headers: Iterable[tuple[str, str]], bodies: Iterable[Any]
+    ) -> "Credentials":
+        """There are several URLs and bodies after redirects. A body is text, bytes or nested data."""
+        values = [secret for name, value in headers for secret in _in_header(name, value)]
+        for url in urls:
+            values += (*_by_position(url), *_in_data(_form(url.partition("?")[2])))
+        return cls([*values, *_in_data(list(bodies))])
+
+    def find(self, text: str) -> list[Span]:
+        spans = [*find_all(text), *self._find_values(text)]
+        offsets: Sequence[int] = range(len(text) + 1)
+        for _ in range(_MAX_ESCAPINGS):
+            if not (self.values and _ESCAPE.search(text)):
+                break
+            text, offsets = _unescaped(text, offsets)
+            spans += ((offsets[start], offsets[end]) for start, end in self._find_values(text))
+        return spans
+
+    @cached_property
+    def _forms(self) -> set[str]:
+        return {form for value in self.values for form in (value, *forms_of(value), *_encodings(value))}
+
+    @cached_property
+    def _pieces(self) -> Pieces:
+        return Pieces(self.values)
+
+    def _find_values(self, text: str) -> Iterator[Span]:
+        yield from self._pieces.find(text)
+        for form in self._forms:
+            end = 0
+            while (start := text.find(form, end)) >= 0:
+                end = start + len(form)
+                # The password "pass" must not hide a half of the word "password", which would also reveal it.
+                if is_distinctive(form) or not (text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()):
+                    yield start, end
+
+
+def _encodings(value: str) -> Iterator[str]:
+    raw = value.encode(errors="replace")
+    encoded = [raw.hex(), raw.hex().upper(), value.lower(), value.upper()]
+    for encode in (base64.b64encode, base64.urlsafe_b64encode):
+        encoded.append(encode(raw).decode().rstrip("="))
+        # Within a longer text, the value can begin at each byte of a group of three.
+        encoded += (encode(part[: len(part) // 3 * 3]).decode() for part in (raw, raw[1:], raw[2:]))
+    return filter(is_distinctive, encoded)
+
+
+def _unescaped(text: str, offsets: Sequence[int]) -> tuple[str, list[int]]:
+    """Remove one level of escapes. `offsets` has the original position of each character, and of the end."""
+    parts, kept, position = list[str](), list[int](), 0
+    for found in _ESCAPE.finditer(text):
+        plain = _plain(found[0])
+        parts += (text[position : found.start()], plain)
+        kept += offsets[position : found.start()]
+        kept += (offsets[found.start() + place * len(found[0]) // len(plain)] for place in range(len(plain)))
+        position = found.end()
+    return "".join(parts) + text[position:], [*kept, *offsets[position:]]
+
+
+def _plain(escape: str) -> str:
+    if escape.startswith(("%", "\\x")):
+        return unquote(escape.replace("\\x", "%"))
+    if escape.startswith("\\"):
+        return str(json.loads(f'"{escape}"')) if escape[1] == "u" else escape[1]
+    return html.unescape(escape) if escape.startswith("&") else ""
+
+
+def _in_header(name: str, value: str) -> Iterator[str]:
+    kind = name.lower()
+    if kind in ("cookie", "set-cookie"):
+        for cookie in value.split(";")[: None if kind == "cookie" else 1]:
+            cookie_name, _, content = cookie.strip().partition("=")
+            if may_be_secret(cookie_name) or is_distinctive(content):  # unlike `lang=en`
+                yield content.strip('"')
+    elif kind.endswith("authorization"):
+        scheme, _, login = value.partition(" ")
+        yield login.strip() or scheme
+        yield from filter(looks_random, _PARAMETER.findall(login))
+        if scheme.lower() == "basic":
+            with contextlib.suppress(ValueError):
+                for charset in ("utf-8", "latin-1"):
+                    user, _, password = base64.b64decode(login).decode(charset, "replace").partition(":")
+                    yield from (password, user if looks_random(user) or not password else "")
+    elif is_secret(name, value):
+        yield value
+    elif "://" in value:
+        yield from _by_position(value)
+
+
+def _in_data(data: Any) -> Iterator[str]:
+    """Breadth first, so that a login beside a long list is found within the limits."""
+    members, room_chars = [("", data)], 2 * _MAX_BODY_CHARS
+    for name, value in members:
+        inner: Iterable[tuple[str, Any]] = ()
+        if isinstance(value, Mapping):
+            is_login = is_secret(name, "any value")
+            inner = ((name if is_login else str(key), item) for key, item in value.items())
+        elif isinstance(value, list | tuple):
+            inner = ((name, item) for item in value)
+        elif isinstance(value, str | bytes | bytearray | int):
+            text = str(value) if isinstance(value, int) else _ends_of(value)
+            if is_secret(name, text):
+                yield text
+            elif room_chars > 0 and not text.isalnum():
+                room_chars -= len(text)
+                yield from _by_position(text)
+                inner = [("", _parsed(text))]
+        members += islice(inner, _MAX_MEMBERS - len(members))  # it is the queue
+
+
+def _ends_of(body: str | bytes | bytearray) -> str:
+    half = _MAX_BODY_CHARS // 2
+    parts = [body] if len(body) <= _MAX_BODY_CHARS else [body[:half], body[-half:]]
+    return "\n".join(part if isinstance(part, str) else part.decode(errors="replace") for part in parts)
+
+
+def _parsed(text: str) -> Any:
+    if text.lstrip().startswith(("{", "[")):
+        with contextlib.suppress(ValueError, RecursionError):
+            return json.loads(text)
+    return [{name: value} for name, value in _FORM_PART.findall(text)] or _form(text)
+
+
+def _form(text: str) -> list[dict[str, str]]:
+    return [{name: value} for name, value in parse_qsl(text)]
+
+
+def _by_position(text: str) -> Iterator[str]:
+    return (text[start:end] for start, end in find_secrets(text))

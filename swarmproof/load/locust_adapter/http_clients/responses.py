@@ -1,0 +1,15 @@
+"""What the responses of Locust's HTTP clients have in memory. Their public properties would read a stream."""
+
+from typing import Any
+
+
+def received_body(response: Any) -> bytes:
+    """Return the decompressed body, or b"" unless it has been read as a whole."""
+    body = getattr(response, "_cached_content", None) or getattr(response, "_content", None)
+    return body if type(body) is bytes else bytes(body) if type(body) is bytearray else b""
+
+
+def sent_head(response: Any) -> str:
+    """Return the request line and headers that FastHttpUser sent; "" for HttpUser, or if no response came."""
+    head = getattr(getattr(response, "_response", None), "_sent_request", None) or ""
+    return head.decode("latin-1") if isinstance(head, bytes) else str(head)

@@ -1,0 +1,192 @@
+"""Makes an `Exchange` from the arguments of Locust's request event, for every client. It never reads from a socket."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from locust.contrib.fasthttp import FastResponse
+from locust.stats import StatsError
+from requests import Response
+
+from swarmproof.core.redaction import HIDDEN
+from swarmproof.core.redaction.credentials import Credentials
+from swarmproof.core.redaction.logs import MARGIN_BYTES
+from swarmproof.core.redaction.names import is_secret
+from swarmproof.core.redaction.patterns import hide
+from swarmproof.load.locust_adapter.http_clients.responses import received_body, sent_head
+from swarmproof.load.recording.failures import RequestFailure, ServerError
+from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
+from swarmproof.records.examples.exchange import (
+    LINE_CHARS,
+    MAX_IDS,
+    REPLY_CHARS,
+    Exchange,
+    Pairs,
+    decoded,
+    is_binary,
+    page_text,
+    safe_line,
+    safe_text,
+)
+
+#: The length of each body with `is_detailed`.
+DETAILED_CHARS: Final = 20_000
+#: The text of an error page can follow so much markup.
+_PAGE_CHARS: Final = 64 * 1024
+
+_ID_HEADER: Final = re.compile(r"traceparent|.*(?:request|trace|correlation)-?id", re.IGNORECASE)
+_CHARSET: Final = re.compile(r"""charset=["']?([\w-]+)""", re.IGNORECASE)
+_ORIGIN: Final = re.compile(r"^\w+://[^/?#]*")
+
+
+class RawExchange:
+    """A request and its reply before redaction. `sent` is the payload of a request that is not HTTP."""
+
+    def __init__(
+        self, request_type: Any, name: Any, response: Any = None, exception: Any = None, sent: Any = None
+    ) -> None:
+        self._method, self._name, self._failure = str(request_type), str(name), exception
+        self._request_id = None
+        if isinstance(exception, RequestFailure):
+            response = exception.received if response is None else response
+            sent = exception.sent if sent is None else sent
+            self._request_id = exception.request_id
+        self._response, self._sent = response, sent
+        self._is_http = isinstance(response, Response | FastResponse) or hasattr(response, "received_body")
+
+    @property
+    def status(self) -> str:
+        if self._is_http:
+            return str(self._response.status_code or "")
+        code = getattr(self._failure, "code", None) if isinstance(self._failure, RequestFailure) else None
+        return "" if code is None else str(getattr(code, "name", code))
+
+    @property
+    def error(self) -> str:
+        return StatsError("", "", self._failure).to_name().removeprefix(" : ") if self._failure else ""
+
+    def reply(self, chars: int = REPLY_CHARS) -> str | bytes:
+        """Return enough of the reply for `safe_text`. Of an HTML page that is longer than `chars`, only its text."""
+        response = self._response
+        if not self._is_http:
+            return _payload_text(_error_payload(self._failure) or response, chars + MARGIN_BYTES)
+        body: bytes = response.received_body() if hasattr(response, "received_body") else received_body(response)
+        declared = _CHARSET.search(str((response.headers or {}).get("content-type", "")))
+        text = decoded(body, _PAGE_CHARS, declared[1] if declared else "utf-8-sig")
+        if is_binary(text[:chars]):
+            return body
+        if len(text) <= chars or (plain := page_text(text)) is text:
+            return text
+        # Without its markup, the end of the part that was read could come into view, and with it half a secret.
+        return plain.rpartition(" ")[0] if len(text) == _PAGE_CHARS else plain
+
+    def _hops(self) -> list[Any]:
+        """Return the responses whose requests are known, those that redirected first."""
+        responses = [*(getattr(self._response, "history", None) or ()), self._response] if self._is_http else []
+        return [response for response in responses if getattr(response, "request", None) is not None]
+
+    def _metadata(self) -> list[tuple[str, str]]:
+        return self._failure.sent_headers if isinstance(self._failure, RequestFailure) else []
+
+    def credentials(self) -> Credentials:
+        hops = self._hops()
+        return Credentials.of_request(
+            [self._name, *(str(hop.request.url) for hop in hops)],
+            [pair for hop in hops for pair in (*_request_headers(hop), *_pairs(hop.headers))] or self._metadata(),
+            [self._sent, *(hop.request.body for hop in hops)],
+        )
+
+    def redacted(self, credentials: Credentials, *, is_detailed: bool = False) -> Exchange:
+        chars = DETAILED_CHARS if is_detailed else REPLY_CHARS
+        hops = self._hops()
+        sent_headers = _request_headers(hops[-1]) if hops else self._metadata()
+        reply_headers = _pairs(self._response.headers) if self._is_http else []
+        ids = {value: name for name, value in (*reply_headers, *sent_headers) if _ID_HEADER.fullmatch(name)}
+        if self._request_id is not None:
+            ids[str(self._request_id)] = "id"
+
+        def line(text: str) -> str:
+            return safe_line(text, chars if is_detailed else LINE_CHARS, credentials)
+
+        def headers(pairs: list[tuple[str, str]]) -> Pairs:
+            return tuple((line(name), HIDDEN if is_secret(name, value) else line(value)) for name, value in pairs)
+
+        lines = dict.fromkeys(_request_line(hop.request, credentials) for hop in (*hops[:1], *hops[-1:]))
+        body = (hops[0].request.body if hops else self._sent) if is_detailed else None
+        return Exchange(
+            request=line(" -> ".join(lines) or f"{self._method} {self._name}"),
+            status=line(self.status),
+            reply=safe_text(self.reply(chars), chars, credentials),
+            error=line(self.error),
+            ids=headers([(name, value) for value, name in ids.items()][:MAX_IDS]),
+            request_body=safe_text(_payload_text(body, chars + MARGIN_BYTES), chars, credentials),
+            request_headers=headers(sent_headers) if is_detailed else (),
+            reply_headers=headers(reply_headers) if is_detailed else (),
+        )
+
+
+def exchange_of(
+    request_type: Any,
+    name: Any,
+    response: Any = None,
+    exception: Any = None,
+    *,
+    sent: Any = None,
+    is_detailed: bool = False,
+) -> Exchange:
+    """Return the redacted exchange of a request event. `is_detailed` adds the headers and the request's body."""
+    raw = RawExchange(request_type, name, response, exception, sent)
+    return raw.redacted(raw.credentials(), is_detailed=is_detailed)
+
+
+def _request_line(request: Any, credentials: Credentials) -> str:
+    url = str(request.url)[: DETAILED_CHARS + MARGIN_BYTES]  # its host can show that its path is a secret
+    return f"{request.method} {_ORIGIN.sub('', hide(url, credentials.find(url))) or '/'}"
+
+
+def _request_headers(response: Any) -> list[tuple[str, str]]:
+    """The head as it was sent also has the cookies, ids and defaults that the client added."""
+    head = response.sent_head() if hasattr(response, "sent_head") else sent_head(response)
+    fields = (line.partition(":") for line in head.partition("\r\n\r\n")[0].split("\r\n")[1:] if line)
+    return [(name, value.strip()) for name, _, value in fields] or _pairs(response.request.headers)
+
+
+def _pairs(headers: Any) -> list[tuple[str, str]]:
+    return [(_header_text(name), _header_text(value)) for name, value in (headers or {}).items()]
+
+
+def _header_text(value: Any) -> str:
+    return value.decode("latin-1") if isinstance(value, bytes) else str(value)
+
+
+def _error_payload(failure: Any) -> Any:
+    if not isinstance(failure, ServerError):
+        return None
+    data = failure.data
+    if data is None or data == failure.message:
+        return failure.message
+    return data if isinstance(data, dict) and "message" in data else {"message": failure.message, "data": data}
+
+
+def _payload_text(payload: Any, chars: int) -> str | bytes:
+    """Return at least the first `chars` characters of any message."""
+    if isinstance(payload, Reply | ErrorReply | Push):
+        payload = payload.payload
+    if payload is None or isinstance(payload, str | bytes):
+        return payload or ""
+    if isinstance(payload, bytearray | memoryview):
+        return bytes(payload[: 4 * chars])
+    if isinstance(payload, dict | list | tuple):
+        try:
+            return "".join(_json_start(payload, chars))
+        except (TypeError, ValueError):  # keys that JSON lacks, or a cycle
+            pass
+    return repr(payload)
+
+
+def _json_start(value: Any, chars: int) -> Iterator[str]:
+    for part in json.JSONEncoder(ensure_ascii=False, default=repr).iterencode(value):
+        yield part
+        if (chars := chars - len(part)) <= 0:
+            return

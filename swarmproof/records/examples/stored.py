@@ -1,0 +1,84 @@
+"""``examples.jsonl``: the examples of a run's failed requests, one on each line. Only the master writes it.
+
+No check needs them, so a line that cannot be written or read is skipped, and does not make the run's records damaged.
+"""
+
+import contextlib
+import json
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.records.examples.exchange import MAX_IDS, REPLY_CHARS, Exchange, safe_line, safe_text
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.storage.formats import EXAMPLES_FORMAT
+
+EXAMPLES_JSONL: Final = EXAMPLES_FORMAT.files
+#: With private logs, the file is in the folder that is not published, and no output reads it.
+PRIVATE_EXAMPLES: Final = f"nodes/{EXAMPLES_JSONL}"
+#: Of a process, and of a run.
+MAX_EXAMPLES: Final = 200
+#: More than the longest line that is written.
+_MAX_LINE_BYTES: Final = 32 * 1024
+
+
+@dataclass(frozen=True, slots=True)
+class Example:
+    """One failed request."""
+
+    #: Its row in the statistics, such as "POST /checkout".
+    operation: str
+    #: When it failed, on the master's monotonic clock once it is stored.
+    at_ns: int
+    exchange: Exchange
+    took_ns: int = 0
+    #: The same moment in seconds since the epoch, to find it in other logs.
+    time: float = 0.0
+    process: str = ""
+
+    def to_json(self) -> dict[str, Any]:
+        return EXAMPLES_FORMAT.stamp(
+            {name: getattr(self, name) for name in ("operation", "at_ns", "took_ns", "time", "process")}
+            | {name: getattr(self.exchange, name) for name in ("request", "status", "reply", "error")}
+            | {"ids": dict(self.exchange.ids)}
+        )
+
+    @classmethod
+    def from_json(cls, record: Any) -> "Example":
+        """The texts are redacted again, since this process may know more secrets. Errors: ValueError."""
+        EXAMPLES_FORMAT.check(record, "an example", ValueError)
+        try:
+            operation, process, request, status, error = (
+                safe_line(record[name]) for name in ("operation", "process", "request", "status", "error")
+            )
+            ids = tuple((safe_line(name), safe_line(value)) for name, value in list(record["ids"].items())[:MAX_IDS])
+            exchange = Exchange(request, status, safe_text(record["reply"], REPLY_CHARS), error, ids)
+            return cls(
+                operation, int(record["at_ns"]), exchange, int(record["took_ns"]), float(record["time"]), process
+            )
+        except (KeyError, TypeError, AttributeError, OverflowError) as problem:
+            raise ValueError("an example is damaged") from problem
+
+
+class ExampleReader:
+    """Follows the file while it grows."""
+
+    def __init__(self, run: RunDirectory) -> None:
+        self.path: Path = run.file(EXAMPLES_JSONL)
+        self._offset = 0
+        self._examples: list[Example] = []
+
+    def read(self) -> list[Example]:
+        """Return all examples so far, in the order of the file."""
+        with contextlib.suppress(OSError), self.path.open("rb") as file:
+            file.seek(self._offset)
+            while len(self._examples) < MAX_EXAMPLES and (line := file.readline(_MAX_LINE_BYTES)).endswith(b"\n"):
+                self._offset += len(line)
+                with contextlib.suppress(ValueError, RecursionError):
+                    self._examples.append(Example.from_json(json.loads(line)))
+        return list(self._examples)
+
+
+def read_examples(run: RunDirectory) -> list[Example]:
+    """Return the examples that may be shown: none if the run's logs are private, or its release kept none."""
+    return ExampleReader(run).read()
