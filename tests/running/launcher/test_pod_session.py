@@ -46,18 +46,38 @@ def start(tmp_path):
         yield start
 
 
-def run_worker(session, folder, program, data=b""):
+def start_worker(session, folder, program, data=b"", port=0):
     archive, log, exits = io.BytesIO(), bytearray(), queue.SimpleQueue()
     with zipfile.ZipFile(archive, "w") as files:
         files.writestr("data", data)
     session.send_files(archive.getvalue())
-    settings = {"arguments": ["-Sc", CONNECT + program], "locustfiles": [], "path": [], "cwd": f"{folder}/files"}
+    settings = {"arguments": ["-Sc", program], "locustfiles": [], "path": [], "cwd": f"{folder}/files"}
+    session.start_worker(settings | {"env": {"LONG": "x" * 100_000}}, port, log.extend, exits.put)
+    return SimpleNamespace(log=log, exit_code=lambda: exits.get(timeout=30))
+
+
+def run_worker(session, folder, program, data=b""):
     with socket.create_server(("127.0.0.1", 0)) as master:
         master.settimeout(30)
-        session.start_worker(
-            settings | {"env": {"LONG": "x" * 100_000}}, master.getsockname()[1], log.extend, exits.put
-        )
-        return SimpleNamespace(connection=master.accept()[0], log=log, exit_code=lambda: exits.get(timeout=30))
+        worker = start_worker(session, folder, CONNECT + program, data, master.getsockname()[1])
+        worker.connection = master.accept()[0]
+        return worker
+
+
+def test_a_signal_reaches_a_worker_that_is_just_starting(start, tmp_path):
+    _, session = start()
+    worker = start_worker(session, tmp_path, "import time; time.sleep(60)")
+    session.signal_worker(signal.SIGTERM)
+    assert worker.exit_code() == -signal.SIGTERM
+
+
+def test_a_child_that_keeps_the_output_open_does_not_hide_the_exit(start, tmp_path):
+    _, session = start()
+    worker = run_worker(
+        session, tmp_path, "import os; print('last') if os.fork() else (master.shutdown(1), master.recv(1))"
+    )
+    with worker.connection:
+        assert (worker.exit_code(), worker.log) == (0, b"last\n")
 
 
 def test_files_logs_and_last_reports_arrive_whole(start, tmp_path):

@@ -55,7 +55,7 @@ HEARTBEAT_S: Final = 1.0
 #: For the records of a worker. At a round trip of 100 ms, this allows 20 MB/s.
 WINDOW_BYTES: Final = 2 << 20
 CONNECT_WITHIN_S: Final = 10.0
-#: The limit for passing on a worker's last output and reports after its exit.
+#: The limit for passing on a worker's last reports after its exit.
 _DRAIN_WITHIN_S: Final = 30.0
 _RETRY_S: Final = 0.05
 
@@ -80,10 +80,8 @@ def installation() -> dict[str, str]:
     return found
 
 
-def _in_thread(function: Callable[..., object], *arguments: object) -> threading.Thread:
-    thread = threading.Thread(target=function, args=arguments, daemon=True)
-    thread.start()
-    return thread
+def _in_thread(function: Callable[..., object], *arguments: object) -> None:
+    threading.Thread(target=function, args=arguments, daemon=True).start()
 
 
 def _write_output(data: bytes) -> None:
@@ -98,6 +96,7 @@ class _Agent:
         self._main = socket.socket(socket.AF_UNIX)
         self._archive = tempfile.TemporaryFile(dir=SCRATCH)  # noqa: SIM115  closed when it is unpacked
         self._worker: subprocess.Popen[bytes] | None = None
+        self._has_started = threading.Event()
         #: The number of the worker's latest connection to the master.
         self._to_master = 0
         self._exit_code: int | None = None
@@ -136,10 +135,16 @@ class _Agent:
             self._archive.write(payload)
         elif kind == START:
             _in_thread(self._run_worker, json.loads(payload))
-        elif kind == SIGNAL and self._worker is not None:
-            self._worker.send_signal(number)
+        elif kind == SIGNAL:
+            _in_thread(self._signal_worker, number)
         elif kind == OPEN:
             _in_thread(self._connect, number, tuple(json.loads(payload)))
+
+    def _signal_worker(self, number: int) -> None:
+        """A signal can arrive while the worker is still being started."""
+        self._has_started.wait()
+        assert self._worker is not None
+        self._worker.send_signal(number)
 
     def _connect(self, number: int, address: tuple[str, int]) -> None:
         """Open a connection for the master. It needs a thread, because the lookup of a name blocks."""
@@ -154,6 +159,8 @@ class _Agent:
     def _carry(self, announcement: int, number: int, local: socket.socket) -> None:
         self._loop.multiplexer.send(announcement, number)
         self._loop.multiplexer.add(number, local)
+        if announcement == OPEN:
+            self._to_master = number
 
     def _run_worker(self, start: dict[str, Any]) -> None:
         try:
@@ -162,12 +169,12 @@ class _Agent:
             self._loop.send(LOG, payload=f"cannot start the worker: {error}\n".encode())
             self._loop.send(EXIT, payload=b"126")
             return
-        logging = _in_thread(self._send_log, self._worker)
+        self._has_started.set()
+        self._send_log(self._worker)
         self._exit_code = self._worker.wait()
         deadline = time.monotonic() + _DRAIN_WITHIN_S
         while self._has_unsent_reports() and time.monotonic() < deadline:
             time.sleep(_RETRY_S)
-        logging.join(1.0)  # a child of the worker may keep the pipe open
         self._loop.send(EXIT, payload=str(self._exit_code).encode())
 
     def _has_unsent_reports(self) -> bool:
@@ -200,12 +207,17 @@ class _Agent:
         for number in itertools.count(1, 2):
             local, _ = listener.accept()
             self._loop.call(partial(self._carry, OPEN, number, local))
-            self._to_master = number
 
     def _send_log(self, worker: "subprocess.Popen[bytes]") -> None:
+        """Send all output up to the worker's exit. A child of the worker may keep the pipe open beyond that."""
         assert worker.stdout is not None
-        while data := os.read(worker.stdout.fileno(), PIECE_BYTES):
-            self._loop.send(LOG, payload=data)
+        pipe, is_running = worker.stdout.fileno(), True
+        while is_running:
+            is_running = worker.poll() is None
+            if select.select([pipe], [], [], HEARTBEAT_S if is_running else 0)[0]:
+                if not (data := os.read(pipe, WINDOW_BYTES)):  # more than a pipe holds
+                    return
+                self._loop.send(LOG, payload=data)
 
 
 def main() -> NoReturn:
