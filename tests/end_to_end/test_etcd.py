@@ -57,8 +57,9 @@ def test_a_killed_etcd_leader_costs_time_and_no_write(stale: int, tmp_path: Path
     run = RunDirectory.open(tmp_path / "runs" / "latest")
     (fault,) = read_faults(run)
     assert fault.took_effect
-    # Who asks the nodes may hear a moment later of a new leader than its first client.
-    assert 0 < fault.figures["new_leader_s"] <= fault.figures["first_ack_s"] + 0.1
+    assert min(fault.figures["new_leader_s"], fault.figures["first_ack_s"]) > 0
+    # The supervisor polls for the leader, so it is this prompt only with a free core, which the extended case has.
+    assert stale or fault.figures["new_leader_s"] <= fault.figures["first_ack_s"] + 0.1
     assert fault.after["term"] > fault.before["term"]
     operations = list(read_operations(run))
     assert {operation.op for operation in operations if not operation.final} == {"put", "get", "append", "cas"}

@@ -11,6 +11,7 @@ import pytest
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
+from tests.support.verdicts import code_without_lag
 
 PASSWORD = "s3cret-Key-91"
 LOCUSTFILE = """
@@ -46,7 +47,8 @@ def run(folder: Path, targets: str, fault: str, *, host: str, options: str = "")
     verdict = json.loads(next((folder / "runs").glob("*/verdict.json")).read_text())
     (ledger,) = (one for one in verdict["checks"] if one["name"] == "ledger charges")
     stored = [path.read_text(errors="replace") for path in (folder / "runs").rglob("*") if path.is_file()]
-    return done.returncode, ledger["evidence"], "".join([done.stdout, done.stderr, *stored])
+    code = code_without_lag(done.returncode, verdict)
+    return code, ledger["evidence"], "".join([done.stdout, done.stderr, *stored])
 
 
 def charged_twice(service: Sandbox) -> int:

@@ -19,6 +19,13 @@ SHORTER = {
     'at = "6s"': 'at = "2s"',
     'restart_after = "3s"': 'restart_after = "2s"',
 }
+#: A load that the machine stalls must still write while the primary is cut off.
+CERTAIN_LOSS = {
+    'run_time = "40s"': 'run_time = "14s"',
+    'rate = "200/s"': 'rate = "60/s"',
+    'at = "6s"': "after_operations = 60",
+    'cut_links = "300ms"': 'cut_links = "2.5s"',
+}
 SETTING = "synchronous_standby_names = 'ANY 1 (n1,n2,n3)'"
 
 
@@ -26,7 +33,8 @@ SETTING = "synchronous_standby_names = 'ANY 1 (n1,n2,n3)'"
 @pytest.mark.parametrize(("name", "verdict"), [("postgres-async", "invalid"), ("postgres-sync", "valid")])
 def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(name: str, verdict: str, tmp_path: Path) -> None:
     require_postgres()
-    done = run_shorter([name], SHORTER, tmp_path, until="# Users without a timeout")[name]
+    changes = CERTAIN_LOSS if verdict == "invalid" else SHORTER
+    done = run_shorter([name], changes, tmp_path, until="# Users without a timeout")[name]
     run = RunDirectory.open(tmp_path / name / "runs" / "latest")
     assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
     (fault,) = read_faults(run)

@@ -22,7 +22,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         with open(sys.argv[1], "a") as log:
             log.write(f"{time.monotonic()} {self.path}\\n")
-        time.sleep({"/slow": 1.5, "/slower": 3}.get(self.path, 0))
+        time.sleep(3 if self.path == "/slower" else 0)
         self.send_response(500 if self.path == "/broken" else 200)
         self.send_header("Content-Length", "0")
         self.end_headers()
@@ -38,8 +38,8 @@ from locust.clients import HttpSession
 
 block = gevent.monkey.get_original("time", "sleep")
 
-def get(environment, path):
-    HttpSession(environment.host, environment.events.request, None).get(path, name="/")
+def get(environment, path, **options):
+    HttpSession(environment.host, environment.events.request, None).get(path, name="/", **options)
 
 class Visitor(locust.HttpUser):
     wait_time = locust.constant_pacing(0.25)
@@ -59,8 +59,7 @@ def add_late(environment, **_):
 
 @locust.events.test_stop.add_listener
 def clean_up(environment, **_):
-    get(environment, "/slow")
-    block(1.5)
+    get(environment, "/clean-up", hooks=dict(response=lambda *_, **__: block({block_s})))
 """
 extended = pytest.mark.extended
 
@@ -101,23 +100,16 @@ def held(contents):
     ],
 )
 def test_listeners_are_outside_the_period(tmp_path, way, workers):
-    options = [
-        "-u",
-        "2",
-        "-r",
-        "2",
-        "-t",
-        "2s",
-        "--threshold=max<1.5s",
-        "--threshold=fail_ratio<1%",
-        "--threshold=rate<14",
-    ]
+    # The listener's request blocks for longer than a busy machine does. A worker must not miss its heartbeats.
+    block_s = 1.5 if workers else 4
+    options = ["-u", "2", "-r", "2", "-t", "2s", "--stop-timeout=20"]
+    options += [f"--threshold=max<{block_s}s", "--threshold=fail_ratio<1%", "--threshold=rate<14"]
     options += ["--workers=2"] if workers and way == "run" else []
-    done, contents, arrived = run(tmp_path, LISTENERS, *options, way=way)
+    done, contents, arrived = run(tmp_path, LISTENERS.format(block_s=block_s), *options, way=way)
     assert held(contents) == [True] * 3, done.stdout + done.stderr
     assert len(arrived) - 2 <= json.loads(contents.run.file("requests.json").read_text())[0]["count"] <= len(arrived)
-    assert max(arrived) < contents.info.load.end_ns / 1e9 + 1.5
-    assert contents.info.load.hub_lag_max_s < 1.4
+    assert max(arrived) < contents.info.load.end_ns / 1e9 + block_s
+    assert contents.info.load.hub_lag_max_s < block_s - 0.1
     assert not contents.info.load.lost_workers
     assert done.returncode == (0 if way == "run" else 1) or contents.info.load.hub_lag_p99_s > MAX_HUB_LAG_S
     listeners, processes = contents.latency.listeners, workers or 1

@@ -77,7 +77,8 @@ def test_the_workload_finds_every_note(run, tmp_path):
 @pytest.mark.parametrize("workers", [0, 2])
 def test_the_workload_counts_the_notes_that_the_server_forgets(tmp_path, workers):
     env = register(save(tmp_path, ("nodes = 1", 'nodes = 1\narguments = ["--forget"]')))
-    options = {"faults": ["kill notebook @2s restart 500ms"], "options": {"workload": "notes"}, "workers": workers}
+    kill = "kill notebook after 20 operations restart 500ms"
+    options = {"faults": [kill], "options": {"workload": "notes"}, "workers": workers}
     result = swarmproof.run_plan(tmp_path / "notebook.toml", out=tmp_path / "runs", env=env, **options)
     assert result.exit_code == 1
     assert 0 < result.checks["durability"].evidence["lost_writes"] < result.total.count

@@ -20,7 +20,8 @@ def copy_core(folder: Path) -> None:
     contracts = project["tool"]["importlinter"]["contracts"]
     features = [contract for contract in contracts if contract["name"].startswith("Optional feature")]
     assert len(features) == 5
-    shutil.copytree(ROOT / "swarmproof", folder / "swarmproof")
+    # Other processes write bytecode under temporary names, which vanish.
+    shutil.copytree(ROOT / "swarmproof", folder / "swarmproof", ignore=shutil.ignore_patterns("*.pyc.*"))
     shutil.copy(ROOT / "pyproject.toml", folder)
     for module in (module for feature in features for module in feature["protected_modules"]):
         path = folder / module.replace(".", "/")
@@ -37,9 +38,9 @@ def test_a_plan_with_a_ledger_and_a_fault_needs_only_the_core(tmp_path: Path) ->
         return subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=200, check=False)
 
     assert "ImportError: swarmproof.running.search" in python("-c", "import swarmproof.running.search").stderr
-    done = python(
-        "-m", "swarmproof", "run", write_plan(tmp_path, "lazy"), "-t", "5s", "--fault", "kill shop @2s for 0.5s"
-    )
+    # With one user, at most one order is logged but unanswered at the kill, and the stop interrupts none.
+    options = "-u", "1", "-t", "6s", "--stop-timeout", "20", "--fault", "kill shop after 10 operations for 0.5s"
+    done = python("-m", "swarmproof", "run", write_plan(tmp_path, "lazy"), *options)
     assert done.returncode == 1, done.stdout + done.stderr
     run = (tmp_path / "runs/latest").resolve()
     evidence = {check["name"]: check["evidence"] for check in json.loads((run / "verdict.json").read_text())["checks"]}

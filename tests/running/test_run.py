@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -289,29 +290,36 @@ def test_faults_can_be_struck_by_hand_during_a_run(tmp_path: Path) -> None:
 
 @pytest.mark.further
 def test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen(tmp_path: Path) -> None:
-    load = '[load]\nlocustfile = "{}"\nusers = 4\nrate = "100/s"\nrun_time = "5s"\n'
+    load = '[load]\nlocustfile = "{}"\nusers = 4\nspawn_rate = 4\nrate = "100/s"\nrun_time = "{}"\n'
     (tmp_path / "doubled.toml").write_text(
         '[[target]]\nkind = "envelope"\n'
-        + load.format("envelope")
+        + load.format("envelope", "5s")
         + '[[fault]]\nkind = "link"\ntarget = "envelope"\ntoxics = ["duplicate=50%"]\n'
-        + 'after_operations = 100\nfor = "1s"\n'
+        + 'after_operations = 20\nfor = "3s"\n'
     )
     done = swarmproof("run", "doubled.toml", directory=tmp_path)
     assert done.returncode == 1, done
     assert "duplicate reply" in done.stdout
     (record,) = read_faults(latest(tmp_path))
     assert record.took_effect
-    assert "operations were done (100 required)" in record.why
+    assert "operations were done (20 required)" in record.why
 
     (tmp_path / "errors.toml").write_text(
         '[[target]]\nkind = "websocket_rpc"\n'
-        + load.format("websocket_rpc")
+        + load.format("websocket_rpc", "200s")
         + '[[fault]]\nkind = "rpc-errors"\ntarget = "websocket_rpc"\nshare = "50%"\nat = "2s"\nfor = "1s"\n'
-        + '[[fault]]\nkind = "disconnect"\ntarget = "websocket_rpc"\nat = "4s"\n'
+        + '[[fault]]\nkind = "disconnect"\ntarget = "websocket_rpc"\nafter_operations = 300\n'
     )
-    done = swarmproof("run", "errors.toml", directory=tmp_path)
-    burst, cut = read_faults(latest(tmp_path))
-    assert burst.took_effect, (burst, done)
+    with closing(start(tmp_path, "errors.toml")) as command:
+        wait_until(
+            lambda: sum(bool(fault.healed_ns) for fault in read_faults(latest(tmp_path))) == 2, "both faults", 60
+        )
+        command.signal(signal.SIGINT)
+        command.wait(60)
+        await_nothing_left(command.mark)
+        assert "Traceback" not in command.log()
+    cut, burst = sorted(read_faults(latest(tmp_path)), key=lambda fault: fault.kind)
+    assert burst.took_effect, burst
     assert "answers 50% of the calls with an error" in burst.observed
     assert cut.observed == "4 connections were reset"
 

@@ -172,7 +172,7 @@ FEATURES = {
     "restart": (
         "faults/kinds/test_deploys.py::test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version",
         "faults/kinds/test_deploys.py::test_a_version_that_only_fails_is_invalid_although_it_was_rolled_back"
-        '[no-orders-rollback_after = "2s"]',
+        '[no-orders-rollback_after = "4s"]',
     ),
     "plugins": (
         "plugins/test_page.py::test_the_workload_finds_every_note",

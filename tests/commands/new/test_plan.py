@@ -18,7 +18,7 @@ ORDERS = """
 from locust import HttpUser, constant, task
 from swarmproof import Ledger
 
-orders = Ledger("orders", read=lambda client: client.get("/").text.split())
+orders = Ledger("orders", read=lambda client: client.get("/").text.split(), complete=True)
 
 class Customer(HttpUser):
     wait_time = constant(0.1)
@@ -245,6 +245,7 @@ def test_its_kill_shows_whether_the_server_keeps_its_writes(tmp_path: Path, file
     assert swarmproof("new", "plan", "customers.py", "--command", command, directory=tmp_path).returncode == 0
     plan = tmp_path / "plan.toml"
     shorter = re.sub(r"(?m)^(warm_up|login_wait) = .*", "", plan.read_text())
-    shorter = re.sub(r"(?m)^(at|restart_after) = .*", r'\1 = "2s"', shorter)
+    shorter = re.sub(r"(?m)^at = .*", "after_operations = 25", shorter)
+    shorter = re.sub(r"(?m)^restart_after = .*", 'restart_after = "0.5s"', shorter)
     plan.write_text(shorter + "[evidence]\nrecovery_within_s = 4\n")
     assert_exit(swarmproof("run", "plan.toml", "-u", "2", directory=tmp_path), tmp_path, code)

@@ -63,6 +63,8 @@ class Echo(socketserver.StreamRequestHandler):
 
 
 class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
     def __init__(self, handler, outcome):
         super().__init__(("127.0.0.1", 0), handler)
         self.outcome, self.orders, self.keys = outcome, [], {}

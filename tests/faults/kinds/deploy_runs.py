@@ -38,15 +38,17 @@ import requests
 from locust import HttpUser, constant, task
 
 # With one cycle for both methods, every POST could go to the same instance.
-URLS = {method: itertools.cycle(os.environ["URLS"].split(",")) for method in ("GET", "POST")}
+TURNS = {method: itertools.count() for method in ("GET", "POST")}
+URLS = os.environ["URLS"].split(",")
 
 class Buyer(HttpUser):
     wait_time = constant(0.05)
 
     def send(self, method, path):
-        for _ in range(4):
+        first = next(TURNS[method])
+        for turn in range(first, first + 4):
             try:
-                status = requests.request(method, next(URLS[method]) + path, timeout=2).status_code
+                status = requests.request(method, URLS[turn % len(URLS)] + path, timeout=(2, 5)).status_code
                 break
             except requests.RequestException:
                 status = 599

@@ -24,7 +24,9 @@ APP = f"{sys.executable} -S versioned_app.py"
 SECRET = "zQ8-vault-Xk29fLw"
 
 
-def plan(fault, *, run_time="60s", kind="rolling-restart", target="app", urls="{app.urls}", more=""):
+def plan(
+    fault, *, run_time="60s", kind="rolling-restart", target="app", urls="{app.urls}", more="", when='at = "1.5s"'
+):
     return f"""
 [[target]]
 kind = "command"
@@ -43,7 +45,7 @@ run_time = "{run_time}"
 [[fault]]
 kind = "{kind}"
 target = "{target}"
-at = "1.5s"
+{when}
 {fault}
 {more}
 """
@@ -53,6 +55,8 @@ def migrating(how):
     return f'env = {{ VERSION = "2" }}\nmigrate = "{APP} migrate . {how}"\ninterval = "1.2s"\n'
 
 
+#: More than the users send in a second, so that a whole second of successes precedes the fault.
+AFTER_BASELINE = "after_operations = 100"
 NO_FAILURES = '[thresholds]\nfail_ratio = "< 0.1%"'
 
 
@@ -83,7 +87,10 @@ def test_a_compatible_migration_and_rollback_are_recorded_as_the_application_saw
 
 @pytest.mark.further
 def test_a_migration_that_breaks_the_old_version_fails_the_run(tmp_path):
-    run = Run(tmp_path, plan(migrating("rename"), more=NO_FAILURES))
+    until_an_order_fails = "until grep -q ' 500$' served; do sleep 0.1; done"
+    (tmp_path / "migrate.sh").write_text(f"{APP} migrate . rename && {until_an_order_fails}")
+    fault = 'env = { VERSION = "2" }\nmigrate = "sh migrate.sh"\ninterval = "1.2s"'
+    run = Run(tmp_path, plan(fault, more=NO_FAILURES, when=AFTER_BASELINE))
     failed = [one for one in run.served if one.status == 500]
     assert {one.version for one in failed} == {"1"}
     assert run.code == EXIT_THRESHOLD, run.output
@@ -158,12 +165,12 @@ def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait
 
 
 @pytest.mark.further
-@pytest.mark.extended_except('no-orders-rollback_after = "2s"')
+@pytest.mark.extended_except('no-orders-rollback_after = "4s"')
 @pytest.mark.parametrize(
-    ("version", "option"), [("no-orders", 'rollback_after = "2s"'), ("failing", 'ready_within = "14s"')]
+    ("version", "option"), [("no-orders", 'rollback_after = "4s"'), ("failing", 'ready_within = "14s"')]
 )
 def test_a_version_that_only_fails_is_invalid_although_it_was_rolled_back(tmp_path, version, option):
-    run = Run(tmp_path, plan(f'env = {{ VERSION = "{version}" }}\n{option}', kind="restart"))
+    run = Run(tmp_path, plan(f'env = {{ VERSION = "{version}" }}\n{option}', kind="restart", when=AFTER_BASELINE))
     assert {(one.version, one.status) for one in run.served} == {("1", 201), (version, 500)}
     assert run.served[-1].version == "1"
     assert (run.code, run.main_finding) == (EXIT_INVALID, BROKEN_VERSION), run.output

@@ -11,6 +11,7 @@ import pytest
 from swarmproof.judge import kinds as finding_kinds
 from swarmproof.records.measurements.connection_account import MAX_CAUSES, ConnectionAccount, DropCause
 from swarmproof.running.plan.toml import dump_toml
+from tests.support.load_shapes import until_logged
 from tests.support.verdicts import code_without_lag
 
 SERVER = str(Path(__file__).with_name("server.py"))
@@ -33,11 +34,11 @@ KILL = ("--fault", "kill app @3s restart 0.5s", "-t", "10s")
 
 
 class Run:
-    def __init__(self, folder, task, *options, drops=0, limit=1000):
+    def __init__(self, folder, task, *options, drops=0, limit=1000, shape=""):
         command = [sys.executable, SERVER, "{port}", str(drops), str(limit)]
-        load = {"locustfile": "hold.py", "users": 4, "spawn_rate": 4, "run_time": "4s"}
+        load = {"locustfile": "hold.py", "users": 4, "spawn_rate": 4} | ({} if shape else {"run_time": "4s"})
         load["host"] = "ws://{app.host}:{app.port}"
-        (folder / "hold.py").write_text(SCRIPT.format(task=task))
+        (folder / "hold.py").write_text(SCRIPT.format(task=task) + shape)
         plan = {"target": [{"kind": "command", "name": "app", "command": command}], "load": load}
         (folder / "plan.toml").write_text(dump_toml(plan))
         command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", *options]
@@ -63,7 +64,8 @@ def test_held_connections_are_valid(tmp_path):
 
 @pytest.mark.further
 def test_drops_at_workers_are_counted_with_their_code_and_redacted_reason(tmp_path):
-    run = Run(tmp_path, LISTEN, "--workers", "2", drops=3)
+    shape = until_logged(tmp_path / "connections.log", "confirmed", 4 + 3, users=4)
+    run = Run(tmp_path, LISTEN, "--workers", "2", drops=3, shape=shape)
     assert (run.code, run.kinds, run.counts) == (2, {finding_kinds.NOT_HELD}, (4, run.truth["dropped"]))
     assert [(drop["code"], drop["count"]) for drop in run.connections["drops"]] == [(4403, 3)]
     report = (run.path / "report.html").read_text()
