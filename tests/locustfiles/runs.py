@@ -5,6 +5,7 @@ import signal
 import sys
 import time
 from collections import Counter
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +18,9 @@ from tests.support.processes import CONDITION_DEADLINE_S, Process
 from tests.support.verdicts import code_of_run
 
 RUN_DEADLINE_S = 90.0
-# For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for a second.
-SHORT_TIMEOUT = ("--timeout", "1.5")
+# For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for two seconds.
+SHORT_TIMEOUT_S = 2.5
+SHORT_TIMEOUT = ("--timeout", str(SHORT_TIMEOUT_S))
 
 
 class LocustRun:
@@ -60,15 +62,17 @@ def run_locust(
     seconds: float = 2,
     until: tuple[int, int] | None = None,
     requests: int = 0,
+    condition: Callable[[], object] | None = None,
 ) -> LocustRun:
     """`locust -f locustfiles/SCENARIO.py --headless ...` to its end. Its files go into `directory`.
 
     `until`: interrupted (as by Ctrl-C) as soon as so many violations are recorded and so many requests have failed; a
     load at full speed costs a core. A reply that is missing is a violation only in the end: till then it may come late.
     `requests`: interrupted once so many requests have succeeded, instead of after `seconds`.
+    `condition`: interrupted once this holds as well.
     """
-    if requests:
-        seconds, until = CONDITION_DEADLINE_S, until or (0, 0)
+    if requests or condition:
+        seconds, until = max(seconds, CONDITION_DEADLINE_S), until or (0, 0)
     path = scenario if scenario.endswith(".py") else str(Path(locustfiles.__path__[0]) / f"{scenario}.py")
     command = [sys.executable, "-m", "locust", "-f", path, "--headless", "--only-summary"]
     command += ["-u", str(users), "-r", "100", "-t", f"{seconds:g}s", "--run-dir", str(directory / "run")]
@@ -80,6 +84,8 @@ def run_locust(
     try:
         if until is not None:
             _wait_for(process, RunDirectory(directory / "run"), *until, requests)
+            while condition and process.running and not condition():
+                time.sleep(0.1)
             process.signal(signal.SIGINT)
         exit_code = process.wait(RUN_DEADLINE_S)
         return LocustRun(exit_code, process.log(), directory)

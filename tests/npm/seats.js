@@ -96,7 +96,7 @@ const libraries = {
     const http = require("http").createServer();
     const io = require("socket.io")(http, { pingInterval: 100 });
     const recovering = require("socket.io")(http, { path: "/recovering", connectionStateRecovery: {} });
-    const impatient = require("socket.io")(http, { path: "/impatient", pingInterval: 100, pingTimeout: 900 });
+    const impatient = require("socket.io")(http, { path: "/impatient", pingInterval: 100, pingTimeout: 2400 });
     io.engine.on("connection", (engine) => engine.on("heartbeat", () => log("pong ok")));
     io.of("/admin").use((socket, next) => next(socket.handshake.auth.token === TOKEN ? undefined : Error("no entry")));
     for (const namespace of [io.of("/"), io.of("/admin"), recovering.of("/"), impatient.of("/")]) {

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
-from tests.locustfiles.runs import run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT_S, run_locust
 from tests.users.dishonest.envelope_server import EnvelopeServer
 from tests.users.dishonest.f00d_device import Device
 from tests.users.dishonest.tcp import Peer
@@ -20,7 +20,7 @@ further, extended = pytest.mark.further, pytest.mark.extended
     [
         ("envelope", EnvelopeServer, "--engine", False),
         pytest.param("f00d", Device, "", False, marks=extended),
-        pytest.param("websocket_rpc", RpcServer, "--engine --timeout 1.5", True, marks=further),
+        pytest.param("websocket_rpc", RpcServer, f"--engine --timeout {SHORT_TIMEOUT_S}", True, marks=further),
         pytest.param("envelope", EnvelopeServer, "--processes 3", False, marks=extended),
         pytest.param("f00d", Device, "--engine --f00d-connections reuse", False, marks=extended),
         pytest.param("websocket_echo", EchoServer, "--engine", False, marks=extended),
@@ -35,6 +35,7 @@ def test_users_leave_a_failed_node(tmp_path: Path, scenario: str, server: type, 
                 self.close(peer)
 
     with Failing() as first, server() as second, server() as third:
+        second.throttles = third.throttles = True
         nodes = {f"127.0.0.1:{node.port}": node for node in (first, second, third)}
         host = f"{'ws' if 'websocket' in scenario else 'tcp'}://{','.join(nodes)}"
         result = run_locust(

@@ -10,7 +10,7 @@ from gevent.server import StreamServer
 from swarmproof.records.measurements import violations
 from swarmproof.users.framed import FramedUser, Reply
 from tests.load.in_process import in_process
-from tests.locustfiles.runs import SHORT_TIMEOUT, run_locust
+from tests.locustfiles.runs import run_locust
 from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
 SCENARIO = str(Path(__file__).with_name("line_scenario.py"))
@@ -44,8 +44,9 @@ def test_a_protocol_of_ones_own_runs_with_many_requests_in_flight(tmp_path: Path
 @pytest.mark.further
 def test_its_own_check_and_the_cores_checks_find_what_is_wrong(tmp_path: Path) -> None:
     with LineServer((LOWER, TWICE, GARBAGE), quota=QUOTA) as server:
+        server.throttles = True
         host = f"tcp://127.0.0.1:{server.port}"
-        result = run_locust(SCENARIO, tmp_path, "--host", host, *SHORT_TIMEOUT, until=(3 * QUOTA, 0), seconds=30)
+        result = run_locust(SCENARIO, tmp_path, "--host", host, until=(3 * QUOTA, 0), seconds=30)
     assert server.is_done
     assert result.violations == {
         violations.PAYLOAD: QUOTA,

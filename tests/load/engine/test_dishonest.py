@@ -18,8 +18,11 @@ QUOTA = 10
 
 def run(server: EnvelopeServer, directory: Path, *options: str, until: tuple[int, int], requests: int = 0) -> LocustRun:
     """Until so many violations, failures and successful requests."""
+    server.throttles = True
     command = ("--engine", "--host", f"tcp://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *options)
-    return run_locust("envelope", directory, *command, seconds=30, until=until, requests=requests)
+    return run_locust(
+        "envelope", directory, *command, seconds=30, until=until, requests=requests, condition=server.is_settled
+    )
 
 
 @pytest.mark.extended

@@ -3,6 +3,7 @@
 import json
 import struct
 import time
+from typing import Any
 
 from tests.users.dishonest.tcp import MisbehavingServer, Peer
 
@@ -36,10 +37,10 @@ class Device(MisbehavingServer):
             del peer.received[: 7 + size]
             assert packet["opcode"] == "toggle"
             assert len(packet["msg_id"]) == 16
-            self._acknowledge(peer, packet["msg_id"])
+            self._acknowledge(peer, packet)
 
-    def _acknowledge(self, peer: Peer, msg_id: str) -> None:
-        other = self.another(peer)
+    def _acknowledge(self, peer: Peer, packet: dict[str, Any]) -> None:
+        msg_id, other = packet["msg_id"], self.another(peer)
         possible = tuple(kind for kind in self.kinds if kind != ANOTHERS or (other and "last" in other.state))
         kind = self.misdeed(possible=possible)
         ack = framed({"opcode": "ack", "msg_id": msg_id}) if self.framed else b"ACK"
@@ -66,3 +67,25 @@ class Device(MisbehavingServer):
 
 class FramedDevice(Device):
     framed = True
+
+
+class RetriedDevice(Device):
+    """Acknowledges each device's first packet after a misdeed, and counts those that repeat the command."""
+
+    def __init__(self, kinds: tuple[str, ...], quota: int) -> None:
+        super().__init__(kinds, quota=quota)
+        self.retries = 0
+        self._unanswered: dict[str, bool] = {}
+
+    def is_settled(self) -> bool:
+        return self.retries >= self.quota * len(self.kinds) and super().is_settled()
+
+    def _acknowledge(self, peer: Peer, packet: dict[str, Any]) -> None:
+        device_id, planted = packet["device_id"], self.planted.total()
+        if device_id in self._unanswered:
+            self.send(peer, b"ACK")
+            self.retries += self._unanswered.pop(device_id) == packet["state"]
+            return
+        super()._acknowledge(peer, packet)
+        if self.planted.total() > planted:
+            self._unanswered[device_id] = packet["state"]

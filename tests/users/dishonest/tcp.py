@@ -8,12 +8,17 @@ so that a run can end quietly and every misdeed has had its time to be noticed.
 import selectors
 import socket
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable
 from typing import Any, Self
 
 # Above every time that a client waits for a reply.
 JOINED_WITHIN_S = 30.0
+# The pause of a throttled server between two rounds of replies.
+THROTTLE_S = 0.005
+# A client that has sent so many times after a misdeed has read a later reply, even if it sent a few pings.
+READS_TO_SETTLE = 10
 
 
 class Peer:
@@ -25,6 +30,7 @@ class Peer:
         self.unsent = bytearray()
         self.state: dict[str, Any] = {}
         self.closing = False
+        self.reads_until_settled = 0
         #: Whether it is past its handshake, which a misdirected reply would break.
         self.is_ready = is_ready
 
@@ -40,6 +46,8 @@ class MisbehavingServer:
         self.quota = quota
         self.planted: Counter[str] = Counter()
         self.requests = 0
+        #: Whether it slows down once all is planted, to save CPU time while the run waits for timeouts.
+        self.throttles = False
         self.peers: dict[int, Peer] = {}
         self._turn = 0
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -72,6 +80,10 @@ class MisbehavingServer:
     def is_done(self) -> bool:
         """Every misdeed has been planted as often as asked."""
         return all(self.planted[kind] >= self.quota for kind in self.kinds)
+
+    def is_settled(self) -> bool:
+        """Whether all is planted and each affected connection got a later reply, which proves a missing one."""
+        return self.is_done and not any(peer.reads_until_settled for peer in list(self.peers.values()))
 
     def send(self, peer: Peer, data: bytes) -> None:
         peer.unsent += data
@@ -107,6 +119,8 @@ class MisbehavingServer:
         self._selector.register(self._listener, selectors.EVENT_READ)
         self._selector.register(self._woken, selectors.EVENT_READ)
         while True:
+            if self.throttles and self.is_done:
+                time.sleep(THROTTLE_S)
             for key, mask in self._selector.select():
                 if key.fileobj is self._woken:
                     return
@@ -138,7 +152,10 @@ class MisbehavingServer:
             self._drop(peer)
             return
         peer.received += data
+        planted = self.planted.total()
         self.on_data(peer)
+        is_affected = self.planted.total() > planted
+        peer.reads_until_settled = READS_TO_SETTLE if is_affected else max(peer.reads_until_settled - 1, 0)
 
     def _flush(self, peer: Peer) -> None:
         if peer.sock.fileno() not in self.peers:

@@ -25,10 +25,18 @@ def run(
     until: tuple[int, int] | None = None,
     requests: int = 0,
 ) -> LocustRun:
-    """Two seconds, or until so many violations, failures and successful requests."""
-    command = ("--host", f"tcp://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *options)
+    """Until so many violations, failures and successful requests."""
+    server.throttles = bool(server.kinds)
+    command = ("--host", f"tcp://127.0.0.1:{server.port}", *options)
     return run_locust(
-        "envelope", directory, *command, users=users, seconds=30 if until else 2, until=until, requests=requests
+        "envelope",
+        directory,
+        *command,
+        users=users,
+        seconds=30,
+        until=until,
+        requests=requests,
+        condition=server.is_settled,
     )
 
 
@@ -52,7 +60,8 @@ WHEN_DONE = (7 * QUOTA, 7 * QUOTA)
 @pytest.mark.parametrize("depth", [1, 8])
 def test_every_misdeed_is_counted_under_its_name(tmp_path: Path, mode: Mode, depth: int) -> None:
     with EnvelopeServer(tuple(NAMES), quota=QUOTA) as server:
-        result = run(server, tmp_path, *mode, "--exact-echo", "--depth", str(depth), users=8, until=WHEN_DONE)
+        options = (*mode, *SHORT_TIMEOUT, "--exact-echo", "--depth", str(depth))
+        result = run(server, tmp_path, *options, users=16 if depth == 1 else 8, until=WHEN_DONE)
     assert server.planted == dict.fromkeys(NAMES, QUOTA), "the run was too short to plant all"
     recorded = dict.fromkeys(NAMES.values(), QUOTA) | {violations.MISSING: 3 * QUOTA}
     assert result.violations == recorded

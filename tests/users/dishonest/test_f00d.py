@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.measurements import violations
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT_S, LocustRun, run_locust
 from tests.users.dishonest import f00d_device as misdeeds
-from tests.users.dishonest.f00d_device import Device, FramedDevice
+from tests.users.dishonest.f00d_device import Device, FramedDevice, RetriedDevice
 
 pytestmark = pytest.mark.further
 
@@ -15,6 +15,7 @@ Mode = tuple[str, ...]
 
 QUOTA = 8
 REUSE = ("--ack", "framed", "--f00d-connections", "reuse")
+TIMEOUTS = ("--f00d-timeout", str(SHORT_TIMEOUT_S), "--f00d-connect-timeout", "10")
 
 
 def run(
@@ -22,16 +23,16 @@ def run(
     directory: Path,
     mode: Mode,
     *options: str,
-    seconds: float = 30,
     until: tuple[int, int] | None = None,
     requests: int = 0,
 ) -> LocustRun:
-    """So long, or until so many violations and failures."""
+    """Until so many violations, failures and successful requests."""
+    device.throttles = bool(device.kinds)
     # The engine has connections that stay; scripted users without these have one for each attempt.
     kept = ("--f00d-connections", "reuse") if mode else ()
-    host = f"tcp://127.0.0.1:{device.port}"
+    command = ("--host", f"tcp://127.0.0.1:{device.port}", *TIMEOUTS, *mode, *kept, *options)
     return run_locust(
-        "f00d", directory, "--host", host, *mode, *kept, *options, seconds=seconds, until=until, requests=requests
+        "f00d", directory, *command, seconds=30, until=until, requests=requests, condition=device.is_settled
     )
 
 
@@ -45,9 +46,9 @@ def test_raw_acknowledgements_that_are_wrong_or_double_are_counted(tmp_path: Pat
 
 
 def test_silence_and_a_closed_connection_are_tried_again(tmp_path: Path, mode: Mode) -> None:
-    with Device((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
-        result = run(device, tmp_path, mode, seconds=8)
-    assert device.is_done
+    with RetriedDevice((misdeeds.SILENT, misdeeds.DISCONNECT, misdeeds.HALF), quota=2) as device:
+        result = run(device, tmp_path, mode, "--stop-timeout", "10")
+    assert device.retries == device.planted.total() == 6
     assert result.errors == {}, "the second attempt was answered"
     assert result.exit_code == 0
 

@@ -5,28 +5,48 @@ Whatever happens, the history may only say `ok` and `fail` where that is certain
 
 from collections import Counter
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from swarmproof.records.histories.operations import OURS, Operation, read_operations
 from swarmproof.records.measurements import violations
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.locustfiles.runs import LocustRun, run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT_S, LocustRun, run_locust
 from tests.users.dishonest import kv_server as misdeeds
 from tests.users.dishonest.kv_server import KvServer
 
 pytestmark = pytest.mark.further
 
+SCENARIO = str(Path(__file__).with_name("kv_scenario.py"))
 QUOTA = 8
+USERS = 4
+# Operations give up soon, and the end of the run interrupts none.
+GIVING_UP = ("--timeout", "0.5", "--stop-timeout", "10")
+
+
+@pytest.fixture(autouse=True)
+def attempt_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ATTEMPT_TIMEOUT_S", str(SHORT_TIMEOUT_S))
 
 
 def run(
-    directory: Path, *servers: KvServer, options: tuple[str, ...] = (), seconds: float = 6, violated: int = 0
+    directory: Path, *servers: KvServer, options: tuple[str, ...] = (), dead_nodes: int = 0, **end: Any
 ) -> LocustRun:
-    """So long, or until so many violations."""
-    host = "kv://" + ",".join(f"127.0.0.1:{server.port}" for server in servers)
-    until = (violated, 0) if violated else None
-    return run_locust("raft_kv", directory, "--host", host, *options, seconds=30 if until else seconds, until=until)
+    """`end` has the arguments of `run_locust` that end the run."""
+    ports = free_ports(dead_nodes) if dead_nodes else []
+    for server in servers:
+        server.throttles = True
+        ports.append(server.port)
+    host = "kv://" + ",".join(f"127.0.0.1:{port}" for port in ports)
+    return run_locust(SCENARIO, directory, "--host", host, "--timeout", "30", *options, users=USERS, seconds=30, **end)
+
+
+def retries(directory: Path) -> int:
+    """The further attempts of the operations that have ended so far."""
+    operations = read_operations(RunDirectory(directory / "run"))
+    return sum(operation.attempts - 1 for operation in operations if operation.process not in OURS)
 
 
 def history(result: LocustRun) -> list[Operation]:
@@ -41,7 +61,7 @@ def statuses(result: LocustRun) -> Counter[str]:
 def test_replies_that_break_the_protocol_are_counted_by_name(tmp_path: Path) -> None:
     kinds = (misdeeds.TWICE, misdeeds.WRONG_RESULT, misdeeds.GARBAGE, misdeeds.VERSION)
     with KvServer(kinds, quota=QUOTA) as server:
-        result = run(tmp_path, server, options=("--depth", "2"), violated=4 * QUOTA)
+        result = run(tmp_path, server, options=("--depth", "2"), until=(4 * QUOTA, 0))
     assert server.is_done
     assert result.violations == {
         violations.DUPLICATE: QUOTA,
@@ -57,8 +77,9 @@ def test_replies_that_break_the_protocol_are_counted_by_name(tmp_path: Path) -> 
 
 def test_an_unknown_id_is_reported_and_its_operation_is_tried_again(tmp_path: Path) -> None:
     with KvServer((misdeeds.UNKNOWN_ID,), quota=4) as server:
-        result = run(tmp_path, server, violated=4)
+        result = run(tmp_path, server, until=(4, 0), condition=lambda: retries(tmp_path) >= 4)
     assert server.is_done
+    assert retries(tmp_path) == 4
     assert result.violations == {violations.UNKNOWN_ID: 4}
     assert statuses(result).keys() == {"ok"}
 
@@ -66,20 +87,19 @@ def test_an_unknown_id_is_reported_and_its_operation_is_tried_again(tmp_path: Pa
 def test_bad_weather_is_no_failure_because_retries_keep_their_sequence_number(tmp_path: Path) -> None:
     kinds = (misdeeds.DROP, misdeeds.CLOSE, misdeeds.NOT_LEADER, misdeeds.BUSY, misdeeds.UNKNOWN)
     with KvServer(kinds, quota=3) as server:
-        result = run(tmp_path, server)
+        result = run(tmp_path, server, requests=1, condition=lambda: retries(tmp_path) >= 3 * len(kinds))
     assert server.is_done
     assert result.errors == {}
     assert result.violations == {}
     assert result.exit_code == 0
     assert len(server.applied) == len(set(server.applied)), "an operation was applied twice"
-    retries = sum(operation.attempts - 1 for operation in history(result))
-    assert retries == 3 * len(kinds)
+    assert retries(tmp_path) == 3 * len(kinds)
     assert statuses(result).keys() == {"ok"}
 
 
 def test_operations_end_as_unknown_when_nothing_tells_their_outcome(tmp_path: Path) -> None:
     with KvServer((misdeeds.UNKNOWN,), every=1, quota=1_000_000) as server:
-        result = run(tmp_path, server, options=("--timeout", "0.5"), seconds=3)
+        result = run(tmp_path, server, options=GIVING_UP, condition=lambda: server.requests > USERS)
     assert statuses(result).keys() == {"info"}
     assert result.errors.keys() == {"outcome unknown: the leader lost its leadership"}
     assert result.violations == {}
@@ -87,14 +107,14 @@ def test_operations_end_as_unknown_when_nothing_tells_their_outcome(tmp_path: Pa
 
 def test_operations_end_as_failed_when_every_attempt_was_refused(tmp_path: Path) -> None:
     with KvServer((misdeeds.NOT_LEADER,), every=1, quota=1_000_000) as server:
-        result = run(tmp_path, server, options=("--timeout", "0.5"), seconds=3)
+        result = run(tmp_path, server, options=GIVING_UP, condition=lambda: server.requests > USERS)
     assert statuses(result).keys() == {"fail"}
     assert result.errors.keys() == {"no leader was found in time"}
 
 
 def test_a_bad_request_is_a_failure_at_once(tmp_path: Path) -> None:
     with KvServer((misdeeds.BAD_REQUEST,), quota=QUOTA) as server:
-        result = run(tmp_path, server, seconds=4)
+        result = run(tmp_path, server, until=(0, QUOTA))
     assert server.is_done
     assert statuses(result)["fail"] == QUOTA
     assert result.errors == {"no": QUOTA}
@@ -105,7 +125,7 @@ def test_writes_follow_the_hint_to_the_leader_and_reads_are_spread(tmp_path: Pat
         follower.hint = (1, f"127.0.0.1:{leader.port}")
         follower.values = leader.values  # a follower that is always up to date
         follower.versions = leader.versions
-        result = run(tmp_path, leader, follower, seconds=3)
+        result = run(tmp_path, leader, follower, requests=500)
     assert result.errors == {}
     assert not follower.applied
     nodes = Counter(operation.node for operation in history(result) if operation.op == "get")
@@ -115,7 +135,7 @@ def test_writes_follow_the_hint_to_the_leader_and_reads_are_spread(tmp_path: Pat
 
 def test_the_history_holds_what_was_under_way_at_the_end_as_unknown(tmp_path: Path) -> None:
     with KvServer((misdeeds.DROP,), every=1, quota=1_000_000) as server:
-        result = run(tmp_path, server, options=("--timeout", "30"), seconds=3)
+        result = run(tmp_path, server, condition=lambda: server.requests > USERS)
     operations = history(result)
     assert operations
     assert {operation.status for operation in operations} == {"info"}
@@ -124,7 +144,6 @@ def test_the_history_holds_what_was_under_way_at_the_end_as_unknown(tmp_path: Pa
 
 def test_an_operation_tries_each_dead_node_at_most_once(tmp_path: Path) -> None:
     with KvServer() as server:
-        host = "kv://" + ",".join(f"127.0.0.1:{port}" for port in (*free_ports(2), server.port))
-        result = run_locust("raft_kv", tmp_path, "--host", host, seconds=2)
+        result = run(tmp_path, server, dead_nodes=2, requests=500)
     assert statuses(result).keys() == {"ok"}
     assert max(operation.attempts for operation in history(result)) == 3

@@ -18,10 +18,20 @@ QUOTA = 4
 
 def run(server: ToolsServer, directory: Path, depth: int, until: tuple[int, int] | None = None) -> LocustRun:
     """A thousand requests, or until so many violations and failures."""
+    server.throttles = bool(server.kinds)
     host = f"ws://127.0.0.1:{server.port}"
     options = ("--host", host, *SHORT_TIMEOUT, "--depth", str(depth))
+    # More users than missing replies, so that all their timeouts run at once.
+    users, requests = 3 * QUOTA + 1, 0 if until else 1000
     return run_locust(
-        "websocket_tools", directory, *options, users=6, seconds=30, until=until, requests=0 if until else 1000
+        "websocket_tools",
+        directory,
+        *options,
+        users=users,
+        seconds=30,
+        until=until,
+        requests=requests,
+        condition=server.is_settled,
     )
 
 

@@ -15,6 +15,8 @@ Mode = tuple[str, ...]
 
 MISSING_TEXT = "missing reply: nothing came within the timeout"
 QUOTA = 10
+# More than there are dropped replies, so that all their timeouts run at once.
+USERS = QUOTA + 1
 
 
 def run(
@@ -27,8 +29,18 @@ def run(
     requests: int = 0,
 ) -> LocustRun:
     """Until so many violations and failures; the first are the fewer where something is missing till the end."""
+    server.throttles = bool(server.kinds)
     command = ("--host", f"ws://127.0.0.1:{server.port}", *SHORT_TIMEOUT, *mode, *options)
-    return run_locust(scenario, directory, *command, users=6, seconds=30, until=until, requests=requests)
+    return run_locust(
+        scenario,
+        directory,
+        *command,
+        users=USERS,
+        seconds=30,
+        until=until,
+        requests=requests,
+        condition=server.is_settled,
+    )
 
 
 @pytest.mark.parametrize("depth", [1, 8])

@@ -118,7 +118,15 @@ def test_counts_agree_with_the_servers_log(run, faults, load):
 
 @pytest.mark.further
 def test_lost_writes_are_found_and_a_caught_error_is_no_absence(run):
-    result = run(LEDGER + 'careless = Ledger("careless", read=carelessly, follows=keys)', server="--loses 7")
+    # Writes that the stop interrupts are stored but not acknowledged, and could outnumber the losses of a slow run.
+    script = """
+    def on_start(self):
+        super().on_start()
+        self.environment.stop_timeout = 20
+
+careless = Ledger("careless", read=carelessly, follows=keys)
+"""
+    result = run(LEDGER + script, server="--loses 7")
     keys = result.ledgers["keys"]
     assert (result.verdict, result.ledgers["careless"].verdict) == ("invalid", "unknown"), result.output
     assert 0 < keys.acknowledged - run.logged("put ") <= keys.lost <= run.logged("echo ") // 7

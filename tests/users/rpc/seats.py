@@ -110,3 +110,17 @@ def receive_until(condition):
     with gevent.Timeout(20, AssertionError("the condition never held")):
         while not condition():
             gevent.sleep(0.01)
+
+
+def time_out(client, caller):
+    """Let the waiting requests time out now, and return the result of the greenlet `caller`.
+
+    On a stalled machine, a short timeout would also hit the requests that the server answers.
+    """
+    connection = client.connection
+    timeout_ns, connection.timeout_ns = connection.timeout_ns, 0
+    try:
+        connection._start_timer(0)
+        return caller.get(timeout=20)
+    finally:
+        connection.timeout_ns = timeout_ns

@@ -4,11 +4,12 @@ import gevent
 import pytest
 
 from swarmproof import JsonRpcUser, Reply, ServerError, WebSocketRpcUser
+from swarmproof.load.connections.request_ids import json_request_ids
 from swarmproof.records.measurements.violations import UNKNOWN_ID
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import CUT_IDS, UNRETURNED_IDS
 from tests.load.in_process import in_process
-from tests.users.rpc.seats import receive_until
+from tests.users.rpc.seats import receive_until, time_out
 from tests.users.rpc.test_custom_protocols import Codec, Framed, Messages, on_tcp, on_websocket
 
 NO_ID = {"id": None, "error": {"code": -32600, "message": "Invalid Request"}}
@@ -29,10 +30,11 @@ def test_the_error_for_a_notification_fails_no_call(server):
 
 @on_websocket
 def test_an_error_without_an_id_fails_only_the_unanswered_request(server):
-    with in_process(Messages, server.url, timeout=0.5) as (user, events):
+    with in_process(Messages, server.url) as (user, events):
         user.client.connect()
         calls = [gevent.spawn(user.client.request, call, call[0]) for call in (["raw", NO_ID], ["echo", 1])]
-        gevent.joinall(calls, raise_error=True)
+        calls[1].get(timeout=20)
+        time_out(user.client, calls[0])
         assert isinstance(user.client.last_failure, ServerError)
         assert user.client.last_failure.code is None
     assert (failed_names(events), events.good["echo"], recorder.violations.examples) == (["raw"], 1, [])
@@ -44,13 +46,18 @@ def test_an_error_without_an_id_fails_only_the_unanswered_request(server):
     ("bits", "added", "observed", "violations"),
     [(31, 0, [], []), (53, 0, [CUT_IDS], []), (53, 9, [UNRETURNED_IDS], [UNKNOWN_ID]), (31, 9, [], [UNKNOWN_ID])],
 )
-def test_a_cut_id_is_no_violation_but_a_wrong_one_is(server, bits, added, observed, violations):
+def test_a_cut_id_is_no_violation_but_a_wrong_one_is(server, monkeypatch, *, bits, added, observed, violations):
+    # A wrong id could otherwise belong to a connection of an earlier test.
+    monkeypatch.setattr(json_request_ids, "_lanes", 0)
+
     class Cutting(Codec):
         def read(self, message):
             return Reply(message["id"] % 2**32 + added, message["result"])
 
-    with in_process(type("Own", (Framed,), {"codec": Cutting, "id_bits": bits}), server.url, timeout=0.5) as (user, _):
-        assert (user.client.request(["echo", 1], expect=1) is None) == bool(observed or violations)
+    with in_process(type("Own", (Framed,), {"codec": Cutting, "id_bits": bits}), server.url) as (user, _):
+        call = gevent.spawn(user.client.request, ["echo", 1], expect=1)
+        receive_until(lambda: call.ready() or recorder.evidence.observed or recorder.violations.examples)
+        assert (time_out(user.client, call) is None) == bool(observed or violations)
     assert [kind for kind, _ in recorder.evidence.observed] == observed
     assert [example.kind for example in recorder.violations.examples] == violations
 

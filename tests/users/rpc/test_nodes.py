@@ -1,6 +1,7 @@
 """Users whose host lists several addresses. The servers' logs are the truth."""
 
 import contextlib
+import socket
 from types import SimpleNamespace
 
 import gevent
@@ -12,8 +13,9 @@ from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.protocol_client import open_client
 from tests.load.in_process import in_process
-from tests.locustfiles.runs import run_locust
+from tests.locustfiles.runs import SHORT_TIMEOUT_S, run_locust
 from tests.users.rpc.scripted_server import ScriptedServer
+from tests.users.rpc.seats import receive_until, time_out
 
 NOT_LEADER = 421
 
@@ -76,8 +78,10 @@ def test_users_spread_over_the_nodes_and_are_counted_there(nodes):
 
 @pytest.mark.parametrize(("method", "failure"), [("hang up", ConnectionLost), ("raw", ReplyTimeout)])
 def test_an_unanswered_call_moves_the_user_and_is_not_sent_again(nodes, method, failure):
-    with in_process(Follower, host_of(nodes[:2]), timeout=0.5) as (user, _):
-        assert user.client.call(method, []) is None
+    with in_process(Follower, host_of(nodes[:2])) as (user, _):
+        call = gevent.spawn(user.client.call, method, [])
+        receive_until(lambda: nodes[0].connections == [["login", method]])
+        assert (time_out(user.client, call) if failure is ReplyTimeout else call.get(timeout=20)) is None
         assert isinstance(user.client.last_failure, failure)
         assert user.client.call("echo", [1]) == 1
     assert [node.connections for node in nodes] == [[["login", method]], [["login", "echo"]], []]
@@ -94,10 +98,11 @@ def test_the_timeout_of_a_script_moves_the_user(nodes):
 
 def test_dead_nodes_are_passed_without_a_pause(nodes, monkeypatch):
     monkeypatch.setattr("swarmproof.load.connections.opening.CONNECT_BACKOFF_S", 60)
-    with contextlib.closing(Node("tcp")) as dead:
-        host = nodes[0].url.replace("://", f"://{dead.address},")
-    with in_process(Guest, host, connect_deadline=60) as (user, _), gevent.Timeout(30):
-        assert user.client.call("echo", [1]) == 1
+    with socket.socket() as dead:
+        dead.bind(("127.0.0.1", 0))
+        host = nodes[0].url.replace("://", f"://127.0.0.1:{dead.getsockname()[1]},")
+        with in_process(Guest, host, connect_deadline=60) as (user, _), gevent.Timeout(30):
+            assert user.client.call("echo", [1]) == 1
 
 
 def test_concurrent_calls_follow_the_leader_and_are_applied_once(nodes):
@@ -111,7 +116,8 @@ def test_concurrent_calls_follow_the_leader_and_are_applied_once(nodes):
 
 def test_a_leader_outside_the_list_is_never_dialled(nodes):
     elect(nodes, nodes[2].address)
-    with in_process(Follower, host_of(nodes[:2]), timeout=0.5) as (user, told):
+    with in_process(Follower, host_of(nodes[:2])) as (user, told):
+        user.client.timeout_s = 0.5  # limits the redirections; the connection keeps its timeout for each reply
         assert user.client.call("put", [1]) is None
         assert isinstance(user.client.last_failure, ServerError)
     assert (told.bad.total(), nodes[2].connections) == (1, [])
@@ -124,7 +130,7 @@ def test_on_connect_can_look_for_the_leader(nodes):
             if not self.client.call("leader"):
                 self.client.switch_node()
 
-    with in_process(Seeker, host_of(nodes), connect_deadline=0.5) as (user, told):
+    with in_process(Seeker, host_of(nodes), connect_deadline=SHORT_TIMEOUT_S) as (user, told):
         assert user.client.call("put", [1]) is None
         assert isinstance(user.client.last_failure, SetupFailed)
         told.bad.clear()

@@ -57,8 +57,8 @@ def test_a_refusal_that_quotes_the_login_is_redacted(tmp_path, workers):
     load = {"locustfile": str(tmp_path / "script.py"), "host": "ws://127.0.0.1:{app.port}", "users": 2}
     plan = {
         "target": [{"kind": "command", "name": "app", "command": f"{sys.executable} {tmp_path}/server.py {{port}}"}],
-        "fault": [{"kind": "kill", "target": "app", "at": "1.5s", "restart_after": "0.1s"}],
-        "load": load | {"run_time": "3s", "spawn_rate": 100, "workers": workers},
+        "fault": [{"kind": "kill", "target": "app", "at": "3s", "restart_after": "0.1s"}],
+        "load": load | {"run_time": "5s", "spawn_rate": 100, "workers": workers},
     }
     result = run_plan(plan, out=tmp_path / "runs")
     (run,) = {path.resolve() for path in (tmp_path / "runs").glob("*-plan")}

@@ -132,7 +132,7 @@ def test_state_recovery_leaves_payloads_as_the_server_emitted_them(service):
 @pytest.mark.further
 def test_a_connection_lasts_as_long_as_the_pings(service):
     with guest(f"{service.url}/impatient", namespaces=()) as (user, events):
-        user.client.listen(1.5)
+        user.client.listen(3)  # longer than the ping timeout
         assert not events.bad
         user.client.emit("stop pings")
         user.client.listen(20)

@@ -31,12 +31,15 @@ CHECKS = {"set": sets.check, "counter": counter.check, "lock": lock.check, "queu
 USERS = 4
 # One operation in a hundred goes wrong. Who takes a lock also holds it for a while.
 TASKS_EACH = {"set": 150, "counter": 100, "lock": 150, "queue": 100}
+# Whether users meet at a lock depends on timing, so its history grows until a planted bug has had an effect.
+MAX_LOCK_ROUNDS = 10
 
 
 class Structures(StructuresStore, StoreUser):
     """Our own server, as a user would write it."""
 
     abstract = True
+    attempt_timeout_s = 20  # a stalled machine must leave no outcome unknown
 
 
 @pytest.fixture
@@ -59,11 +62,18 @@ def loaded(run: RunDirectory, workload: str, *arguments: str) -> Check:
         users = [stack.enter_context(in_process(Structures, host, keys=2))[0] for _ in range(USERS)]
         for user in users:
             user.workload = workloads.WORKLOADS[workload](user)
-        gevent.joinall([gevent.spawn(do_tasks, user, TASKS_EACH[workload]) for user in users], raise_error=True)
-        recorder.flush()
+        for _ in range(MAX_LOCK_ROUNDS):
+            gevent.joinall([gevent.spawn(do_tasks, user, TASKS_EACH[workload]) for user in users], raise_error=True)
+            recorder.flush()
+            if workload != "lock" or "--bug" not in arguments or judged(run, workload).verdict == INVALID:
+                break
         names = sorted({event.key for event in read_events(run) if event.key is not None})
         users[0].workload.finish(users[0].client, names)
         recorder.flush()
+    return judged(run, workload)
+
+
+def judged(run: RunDirectory, workload: str) -> Check:
     events = [Event(*(getattr(one, name) for name in Event._fields)) for one in read_events(run)]
     return judged_apart(events, CHECKS[workload])
 

@@ -31,6 +31,11 @@ class Customer(FastHttpUser):
             with orders.write() as ref:
                 self.client.post(f"{{path}}?ref={{ref}}", name=path)
 """
+# Each task is completed, so that a stalled run still sends all paths, and the server logs nothing after the final read.
+COMPLETING = f"""{SCRIPT}
+    def on_start(self):
+        self.environment.stop_timeout = 20
+"""
 LISTENER = """
 from contextlib import suppress
 from locust import task
@@ -64,11 +69,11 @@ def run(folder, paths, seconds, script=SCRIPT, thresholds=None, **more):
 @pytest.mark.further
 @pytest.mark.slow
 def test_a_refused_stream_is_not_applied_and_a_reset_one_is_indeterminate(tmp_path):
-    result = run(tmp_path, ["/store", "/store", "/refuse", "/reset"], 2)
+    result = run(tmp_path, ["/store", "/store", "/refuse", "/reset"] * (USERS + 1), 2, COMPLETING)
     ledger, log = result.ledgers["orders"], Counter(what for what, _ in node_log(tmp_path))
     assert ledger.refused == result.requests["POST /refuse"].failed > USERS
-    assert 0 <= log["refused"] - ledger.refused <= USERS
-    assert 0 <= ledger.indeterminate - result.requests["POST /reset"].failed <= USERS
+    assert ledger.refused == log["refused"]
+    assert ledger.indeterminate == result.requests["POST /reset"].failed
     assert (ledger.verdict, ledger.found, ledger.lost) == ("valid", log["stored"], 0)
 
 
@@ -144,7 +149,7 @@ def test_events_are_counted_and_timed_as_the_server_sent_them(tmp_path):
 
 @pytest.mark.further
 def test_writes_that_the_server_only_acknowledges_are_lost(tmp_path):
-    result = run(tmp_path, ["/store", "/forget"], 2)
+    result = run(tmp_path, ["/store", "/forget"], 2, COMPLETING)
     ledger, forgotten = result.ledgers["orders"], result.requests["POST /forget"]
     assert (result.verdict, ledger.found) == ("invalid", len(node_log(tmp_path))), result.output
     assert ledger.lost == forgotten.count - forgotten.failed - forgotten.unknown > 0
