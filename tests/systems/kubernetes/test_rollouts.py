@@ -69,7 +69,7 @@ def spec_of(namespace, kind="Deployment"):
     return objects(kind, namespace)[0]["spec"]
 
 
-def plan(namespace, fault, run_time, target="web"):
+def plan(namespace, fault, run_time, target="web", at="2s"):
     return f"""
 [[target]]
 kind = "kubernetes"
@@ -83,7 +83,7 @@ run_time = "{run_time}"
 [[fault]]
 kind = "rollout"
 target = "{target}"
-at = "2s"
+at = "{at}"
 {fault}
 """
 
@@ -148,7 +148,8 @@ def test_a_pod_that_exits_after_it_was_ready_is_rolled_back_at_once(namespace, f
 @pytest.mark.parametrize(("version", "status", "code"), [("no-orders", 500, EXIT_INVALID), ("3", 201, EXIT_VALID)])
 def test_a_rollback_does_not_hide_a_version_that_only_fails(namespace, folder, version, status, code):
     install(namespace, replicas=1)
-    run = Run(folder, plan(namespace, f'env = {{ VERSION = "{version}" }}\nrollback_after = "4s"', "150s"))
+    # A version is blamed only if requests worked before it, so the baseline outlasts a request's timeout.
+    run = Run(folder, plan(namespace, f'env = {{ VERSION = "{version}" }}\nrollback_after = "4s"', "150s", at="6s"))
     served = parse_served((folder / "served").read_text())
     assert {(one.version, one.status) for one in served} == {("1", 201), (version, status)}
     assert (run.code, run.main_finding == BROKEN_VERSION) == (code, code == EXIT_INVALID), run.output
