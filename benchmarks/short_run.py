@@ -1,8 +1,9 @@
-"""How long a 3 s test with a ledger takes in all, beside plain Locust, and how long `swarmproof --help` takes.
+"""How long a 3 s test with a ledger takes in all, beside plain Locust, and how long `try` and `--help` take.
 
     python -m benchmarks.short_run [--rounds 5]
 
 Each round runs every command once, in random order. The table has the medians, and the median ratio within a round.
+It exits with 1 if `try` misses its budget.
 """
 
 import argparse
@@ -73,6 +74,9 @@ run_time = "3s"
 """,
 }
 FLOOR = "`locust`, without a ledger"
+TRY = "`swarmproof try orders.py`"
+#: The server already runs, and its two requests take milliseconds.
+TRY_BUDGET_S = 3.0
 HELP = "`swarmproof --help`"
 
 
@@ -84,6 +88,7 @@ def commands(host: str) -> dict[str, list[str]]:
         "`locust`": ["locust", "-f", "orders.py", "--headless", *load],
         "`swarmproof run orders.py`": ["swarmproof", "run", "orders.py", *load],
         "`swarmproof run plan.toml`, which starts the server": ["swarmproof", "run", "plan.toml"],
+        TRY: ["swarmproof", "try", "orders.py", "-H", host],
         HELP: ["swarmproof", "--help"],
     }
 
@@ -117,8 +122,10 @@ def main() -> None:
         shop.stop()
     print("| command | seconds | ratio to plain Locust |\n|---|---|---|")
     for name in rows:
-        ratio = "" if name == HELP else f"{statistics.median(one[name] / one[FLOOR] for one in rounds):.2f}"
+        ratio = "" if name in (TRY, HELP) else f"{statistics.median(one[name] / one[FLOOR] for one in rounds):.2f}"
         print(f"| {name} | {statistics.median(one[name] for one in rounds):.2f} | {ratio} |")
+    if statistics.median(one[TRY] for one in rounds) > TRY_BUDGET_S:
+        sys.exit(f"{TRY} took more than {TRY_BUDGET_S:g} s")
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ from swarmproof.commands.faults import faults, proxy
 from swarmproof.commands.new.commands import app as new_app
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
+from swarmproof.commands.rehearsal import TryCommand, try_
 from swarmproof.commands.zoo.commands import app as zoo_app
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.running.api.startup import import_supervisor
@@ -24,7 +25,7 @@ from swarmproof.targets.runtime.program import Errors, run_as_program
 
 #: The groups of `--help`, in order.
 _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
-    "Start here": (new_app, run, plans, faults),
+    "Start here": (new_app, try_, run, plans, faults),
     "Search for limits and bugs": (search.capacity, search.explore, search.shrink),
     "Read results": (results.report, results.compare, results.check, results.export),
     "Inject faults by hand": (targets.up, targets.status, targets.fault, targets.heal, targets.down, proxy),
@@ -37,6 +38,10 @@ _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
         zoo_app,
     ),
 }
+
+
+def _name_of(command: Callable[..., Any]) -> str:
+    return command.__name__.rstrip("_").replace("_", "-")
 
 
 class _Commands(typer.core.TyperGroup):
@@ -52,7 +57,7 @@ class _Commands(typer.core.TyperGroup):
     def list_commands(self, ctx: Any) -> list[str]:
         """In the order of `_BY_TASK`. Typer would put the commands that have subcommands last."""
         listed = [command for commands in _BY_TASK.values() for command in commands]
-        names = [one.info.name if isinstance(one, typer.Typer) else one.__name__.replace("_", "-") for one in listed]
+        names = [one.info.name if isinstance(one, typer.Typer) else _name_of(one) for one in listed]
         return sorted(self.commands, key=names.index)
 
 
@@ -66,14 +71,18 @@ app = typer.Typer(
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
-_CLASSES: Final[dict[object, Any]] = {run: RunCommand, acceptance.integration_test: acceptance.BadClientsMayLackANumber}
+_CLASSES: Final[dict[object, Any]] = {
+    run: RunCommand,
+    try_: TryCommand,
+    acceptance.integration_test: acceptance.BadClientsMayLackANumber,
+}
 
 for task, commands in _BY_TASK.items():
     for command in commands:
         if isinstance(command, typer.Typer):
             app.add_typer(command, rich_help_panel=task)
         else:
-            app.command(cls=_CLASSES.get(command), rich_help_panel=task)(command)
+            app.command(_name_of(command), cls=_CLASSES.get(command), rich_help_panel=task)(command)
 
 
 def _say_version(wanted: bool) -> None:
@@ -102,8 +111,8 @@ def main() -> None:
 
 def _command_line() -> None:
     has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
-    if (sys.argv[1:2] in (["run"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
-        if sys.argv[1] == "run" and "--dry-run" not in sys.argv:
+    if (sys.argv[1:2] in (["run"], ["try"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
+        if sys.argv[1] in ("run", "try") and "--dry-run" not in sys.argv:
             from swarmproof.running.launcher.spare import start_spare
 
             start_spare()

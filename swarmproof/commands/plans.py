@@ -28,8 +28,8 @@ from swarmproof.commands.options import (
 )
 from swarmproof.commands.search import repeat_run
 
-_LAUNCH = "swarmproof.launch"
-_OPENER = "swarmproof.opener"
+LAUNCH = "swarmproof.launch"
+OPENER = "swarmproof.opener"
 
 
 class RunCommand(typer.core.TyperCommand):
@@ -42,12 +42,16 @@ class RunCommand(typer.core.TyperCommand):
         from swarmproof.report.text.printer import Printer
         from swarmproof.running.api.execution import open_plan
 
-        opener = ctx.meta[_OPENER] = functools.cache(open_plan)  # sorting the arguments and the run both need the plan
+        opener = ctx.meta[OPENER] = functools.cache(open_plan)  # sorting the arguments and the run both need the plan
         answer = read_arguments(args, self.value_counts(), opener)
         for sentence in dict.fromkeys(answer.warnings):
             Printer().warn(sentence)
-        ctx.meta[_LAUNCH] = answer.launch
-        return super().parse_args(ctx, answer.for_run)
+        ctx.meta[LAUNCH] = answer.launch
+        return super().parse_args(ctx, [word for word in answer.for_run if not self.is_ignored(word)])
+
+    def is_ignored(self, word: str) -> bool:
+        """Whether this command has no use for an argument that was translated from Locust's."""
+        return False
 
     def value_counts(self) -> dict[str, int]:
         """How many values each of its own options takes."""
@@ -130,8 +134,8 @@ def run(
     from swarmproof.running.plan.errors import PlanError
 
     overrides = {name: given[name] for name in RunOptions.__annotations__}
-    launch = context.meta.get(_LAUNCH, {}) if context else {}
-    opened = context.meta[_OPENER](plan) if context and _OPENER in context.meta else None
+    launch = context.meta.get(LAUNCH, {}) if context else {}
+    opened = context.meta[OPENER](plan) if context and OPENER in context.meta else None
     if repeat is not None:
         raise typer.Exit(repeat_run(plan, given, launch, opened))
     if budget or max_disk:

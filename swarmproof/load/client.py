@@ -26,6 +26,7 @@ from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.connection import Connection
 from swarmproof.load.connections.failover import Failover
+from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
@@ -42,6 +43,7 @@ from swarmproof.load.recording.failures import (
     allow_error,
 )
 from swarmproof.load.recording.requests import Recording
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.measurements.roles import Role
@@ -192,6 +194,10 @@ class Client(BaseClient):
         self.last_failure: RequestFailure | None = None
         #: When the latest request was sent that did not use `_call`.
         self.last_sent_ns = 0
+        if Rehearsal.journal:
+            self._encode = Rehearsal.journal.noting_payloads(self._encode, self.payload_of)  # type: ignore[method-assign]
+            if self.failover is None and self.connect_deadline_s == CONNECT_DEADLINE_S:
+                self.connect_deadline_s = 0.0  # one attempt, since there is no fault to outlast
 
     def connect(self) -> None:
         """Connect now instead of with the first request. A failure is recorded, not raised."""
@@ -240,6 +246,10 @@ class Client(BaseClient):
     def only_reads(self, request: Any) -> bool:
         """Whether the protocol says that this request changes nothing, so that it acknowledges no ledger's write."""
         return False
+
+    def payload_of(self, request: Any) -> Any:
+        """Internal: return the part of a request that `swarmproof try` shows."""
+        return request
 
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         """The id as the reply will name it, the bytes to send, and what `_check` needs to know."""

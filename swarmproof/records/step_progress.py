@@ -30,6 +30,8 @@ Say = Callable[[str], object]
 class StallTimer:
     """Measures the time since the last progress. The limit is `STALL_S` by default."""
 
+    _all_restarted_at = 0.0
+
     def __init__(self, limit_s: float | None = None) -> None:
         self.limit_s = STALL_S if limit_s is None else limit_s
         self.restart()
@@ -37,9 +39,14 @@ class StallTimer:
     def restart(self) -> None:
         self._progress_at = time.monotonic()
 
+    @classmethod
+    def restart_all(cls) -> None:
+        """Restart every timer of this process, after the work has waited for the user."""
+        cls._all_restarted_at = time.monotonic()
+
     @property
     def left_s(self) -> float:
-        return max(0.0, self._progress_at + self.limit_s - time.monotonic())
+        return max(0.0, max(self._progress_at, self._all_restarted_at) + self.limit_s - time.monotonic())
 
     @property
     def has_expired(self) -> bool:

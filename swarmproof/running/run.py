@@ -43,7 +43,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
     Raises PlanError, FaultMistake, TargetError or RunDirectoryError if the load could not begin.
     """
     printer = Printer(quiet=request.quiet)
-    resolved = _resolve(request, printer)  # services, faults, network and locustfile
+    resolved = resolve(request, printer)  # services, faults, network and locustfile
     pod_workers = _pod_workers(resolved, printer)
     if request.dry_run:
         print_plan(resolved, printer)
@@ -72,7 +72,7 @@ def _noting_termination(session: Session) -> Iterator[None]:
         raise
 
 
-def _resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
+def resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
     """Resolve the plan and print its warnings. A plan that cannot run is refused before anything is created."""
     set_logs_private(request.plan.private_logs)
     resolved = request.resolved
@@ -95,6 +95,16 @@ def _pod_workers(resolved: ResolvedPlan, printer: Printer) -> RemoteWorkers | No
     return workers
 
 
+def start_targets(request: RunRequest, supervisor: Supervisor) -> None:
+    """Start the services in dependency order. A wrong host is refused before that. Raises TargetError."""
+    resolved = request.resolved
+    host = choose_hosts(resolved, supervisor.targets).get("host", "")
+    prepare_own_clusters(supervisor, resolved.plan, resolved.locustfiles, resolved.launch, host)
+    if request.on_start:
+        request.on_start(supervisor.run)
+    supervisor.start(needs_control=request.web, launch=resolved.launch)
+
+
 @contextmanager
 def _start(
     request: RunRequest, resolved: ResolvedPlan, printer: Printer, pod_workers: RemoteWorkers | None
@@ -113,11 +123,7 @@ def _start(
     try:
         if pod_workers:
             pod_workers.check(supervisor.targets)
-        host = choose_hosts(resolved, supervisor.targets).get("host", "")  # refuses a wrong host before any start
-        prepare_own_clusters(supervisor, plan, resolved.locustfiles, launch, host)
-        if request.on_start:
-            request.on_start(directory)
-        supervisor.start(needs_control=request.web, launch=launch)
+        start_targets(request, supervisor)
         prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor.commands)
         printer.say("")
         # Each target has just announced its address, so the table adds something only for those with several nodes.

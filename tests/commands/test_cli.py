@@ -17,7 +17,7 @@ from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
 
 COMMANDS = [
-    *("run", "up", "plans", "status", "fault", "heal", "down"),
+    *("try", "run", "up", "plans", "status", "fault", "heal", "down"),
     *("check", "report", "compare", "export", "integration-test", "election-test"),
 ]
 
@@ -35,7 +35,7 @@ def test_help_names_every_command() -> None:
     assert result.exit_code == 0
     assert all(command in result.output for command in COMMANDS)
     listed = re.findall(r"^│ (\w[\w-]*)", result.output, re.MULTILINE)
-    assert listed[:2] == ["new", "run"], "what a newcomer needs comes first"
+    assert listed[:3] == ["new", "try", "run"], "what a newcomer needs comes first"
     assert len(listed) == len(app.registered_commands) + len(app.registered_groups)
 
 

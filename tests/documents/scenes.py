@@ -73,6 +73,14 @@ SCENES = {
             Step("swarmproof run orders.toml", says=("verdict VALID",)),
         ),
     ),
+    "debugging": Scene(
+        "docs/guides/debugging.md",
+        (
+            Step("swarmproof try shop.toml", says=("field quantity is required", "1 of 2 steps failed"), code=1),
+            Step("", """sed -i 's/"item": 7/&, "quantity": 1/' shop.py"""),
+            Step("swarmproof try shop.toml --task buy -v", says=("Content-Type", "2 steps passed")),
+        ),
+    ),
     "services": Scene(
         "docs/guides/services.md",
         (Step("swarmproof run plan.toml", says=("502 Server Error", "verdict VALID")),),

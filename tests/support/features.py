@@ -13,6 +13,10 @@ def both(test: str) -> tuple[str, str]:
 
 #: Features -> their healthy and their failing case in tests/. A name without brackets means all cases of that test.
 FEATURES = {
+    "swarmproof try": (
+        "running/rehearsal/test_try.py::test_each_task_runs_once_in_order",
+        "running/rehearsal/test_try.py::test_each_mistake_is_shown_with_its_cause",
+    ),
     # Users
     "EnvelopeUser, the engine": (
         "users/dishonest/test_envelope.py::test_an_honest_twin_gives_no_failure",

@@ -12,6 +12,7 @@ import gevent
 import grpc
 from gevent import getcurrent
 
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.grpc import Code, frame_message, metadata_fields, request_head
 from swarmproof.protocols.http2.compression import encode_field
 from swarmproof.records.tracking.call_log import LISTENERS
@@ -48,6 +49,8 @@ class Channel(grpc.Channel):  # type: ignore[misc]
 
     def _method(self, path: str, serialize: Any, deserialize: Any, *streams: bool) -> Method:
         head = request_head(path, self._server.authority, is_tls=self._server.endpoint.tls)
+        if Rehearsal.journal and serialize:
+            serialize = Rehearsal.journal.noting_payloads(serialize)
         return Method(path, head, serialize, deserialize, *streams)
 
     # `_registered_method` only lets grpcio cache something.

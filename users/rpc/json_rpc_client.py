@@ -15,6 +15,7 @@ from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.expectations import ANY
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.messages import Reply
@@ -41,7 +42,7 @@ class JsonRpcClient(MethodClient):
             raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
         super().__init__(user, endpoint)
         is_batched = user.uses_websocket and isinstance(self.connection, BatchedConnection)
-        has_hooks = self._has_check or self.connector.has_leader_hint
+        has_hooks = self._has_check or self.connector.has_leader_hint or Rehearsal.journal is not None
         self.has_fast_path = is_batched and not has_hooks and self.recording.breaker is None
         # Filling a dict is cheaper than building one. Lanes can share it, since it is encoded at once.
         self._message: dict[str, Any] = {"jsonrpc": "2.0"}

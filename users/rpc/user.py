@@ -67,6 +67,10 @@ class RpcClient(CallClient):
         session: Any = self.connection.session
         return request_id, session.pack(session.codec.encode(request_id, request)), request[:2]
 
+    def payload_of(self, request: Any) -> Any:
+        """Internal: leave out the flags that follow the name and the parameters."""
+        return request[:2]
+
 
 class MethodClient(RpcClient):
     """`self.client` of a protocol with methods and params, with `call`, `notify`, `listen` and `pushes`.

@@ -58,7 +58,9 @@ def cluster(name: _Name = "cluster", directory: _Directory = None) -> None:
 def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hint: str = _RUN_TESTS) -> None:
     for path, what in written:
         typer.echo(f"{path!s:<{len(str(folder)) + len(name) + 20}}  {what}")
-    typer.echo(f"\nnow: cd {shlex.quote(str(folder))} && swarmproof run plan.toml\n{hint}")
+    typer.echo(
+        f"\nnow: cd {shlex.quote(str(folder))} && swarmproof try plan.toml\nthen: swarmproof run plan.toml\n{hint}"
+    )
 
 
 @app.command()
@@ -139,7 +141,8 @@ def plan(
             typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
         if warning := warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
             typer.echo(f"warning: {warning}", err=True)
-    typer.echo(f"now: swarmproof run {shlex.quote(str(output))}")
+    typer.echo(f"now: swarmproof try {shlex.quote(str(output))}")
+    typer.echo(f"then: swarmproof run {shlex.quote(str(output))}")
 
 
 @app.command()

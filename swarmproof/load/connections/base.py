@@ -44,6 +44,7 @@ from swarmproof.load.recording.failures import (
     SetupFailed,
     UserCodeRaised,
 )
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.timing.kernel_times import kernel_times
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.protocols.errors import RemoteProtocolError
@@ -267,6 +268,8 @@ class BaseConnection:
 
     def _dial(self, timeout_s: float) -> None:
         session = self._new_session()
+        if Rehearsal.journal:
+            Rehearsal.journal.watch_session(session)
         opened = open_once(self.endpoint, session, timeout_s)
         self._start(opened.sock, opened.tls, session)
         if opened.replies:

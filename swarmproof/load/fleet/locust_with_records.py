@@ -24,6 +24,7 @@ from swarmproof.load.fleet.startup.jobs import (
     PlannedJob,
     ReadJob,
     RolesJob,
+    TryJob,
     take_job,
 )
 from swarmproof.load.fleet.startup.script_output import marking_script_output
@@ -70,6 +71,8 @@ def run_planned(job: PlannedJob) -> None:
         from swarmproof.load.fleet.startup.node_roles import serve_instead_of_loading
 
         serve_instead_of_loading(job)
+    elif isinstance(job, TryJob):  # by name, because that package is built on this one
+        import_module("swarmproof.load.rehearsal.job").rehearse_instead_of_loading(job)
     shows_output = isinstance(job, LoadJob) and job.source == USER_SCRIPT
     try:
         with marking_script_output() if shows_output else contextlib.nullcontext():
@@ -89,7 +92,7 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
         FEATURES["pod-gateway"](*json.loads(gateway))
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
-    install(settings, writes_files=report is not None)
+    install(settings, writes_files=report is not None and not isinstance(job, TryJob))
     import_module("locust").events.init.add_listener(
         lambda environment, **_: setattr(environment, "plan_context", job.context)
     )

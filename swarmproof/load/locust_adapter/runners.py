@@ -49,6 +49,17 @@ def watch_users(runner: Any, on_asked: Callable[[dict[str, int]], None], on_star
         return greenlet
 
 
+def watch_failures(stats: Any, on_failure: Callable[[str, str, object], None]) -> None:
+    """Call `on_failure` with the method, name and error of each addition to Locust's table of failures."""
+    log_error = stats.log_error
+
+    def log_and_report(method: str, name: str, error: object) -> None:
+        log_error(method, name, error)
+        on_failure(method, name, error)
+
+    stats.log_error = log_and_report
+
+
 def set_cpu_warning_threshold(percent: int) -> None:
     runners.CPU_WARNING_THRESHOLD = percent
 

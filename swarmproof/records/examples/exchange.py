@@ -65,7 +65,7 @@ def safe_text(data: str | bytes, chars: int, credentials: Credentials | None = N
     # What follows the cut is only searched, for a secret that begins before it.
     text = data[: chars + MARGIN_BYTES] if isinstance(data, str) else decoded(data, chars + MARGIN_BYTES)
     if isinstance(data, bytes) and is_binary(text[:chars]):
-        return _as_hex(data, chars, credentials)
+        return as_hex(data, chars, credentials)
     spans = [(start, end) for start, end in credentials.find(text) if start < chars]
     lines = hide(text[:chars], spans).replace("\r\n", "\n").replace("\t", "  ").rstrip("\n").split("\n")
     shown = "\n".join(map(printable, lines))
@@ -91,7 +91,7 @@ def is_binary(text: str) -> bool:
     return "\x00" in text or len(_NOT_TEXT.findall(text)) > _BINARY_SHARE * len(text)
 
 
-def _as_hex(data: bytes, chars: int, credentials: Credentials) -> str:
+def as_hex(data: bytes, chars: int, credentials: Credentials) -> str:
     size = (chars - len(_HEX)) // 3
     digits = [f"{byte:02x}" for byte in data[:size]]
     for start, end in credentials.find(data[: size + MARGIN_BYTES].decode("latin-1")):

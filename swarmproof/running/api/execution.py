@@ -62,6 +62,19 @@ def run_in_process(
 
     `launch` and `session` are fields of Launch and RunRequest. `opened` is `open_plan(plan)`, if the caller has it.
     """
+    exit_code, contents = supervise(request_for(plan, options, launch, opened=opened, **session))
+    return None if contents is None else result(exit_code, contents)
+
+
+def request_for(
+    plan: str | dict[str, Any],
+    options: Mapping[str, Any],
+    launch: Mapping[str, Any],
+    *,
+    opened: OpenedPlan | None = None,
+    **session: Any,
+) -> RunRequest:
+    """Validate the arguments of `run_in_process`, and print the plan's warnings."""
     if options.get("details"):
         ask_for_details()
     name, checked, text, beside = for_host(plan, opened or open_plan(plan), options.get("host"))
@@ -84,8 +97,7 @@ def run_in_process(
     check_store_password(values["load"], request.launch.passed)
     for sentence in (*request.plan.warnings, *doubtful_values(values)):
         Printer().warn(sentence)
-    exit_code, contents = supervise(request)
-    return None if contents is None else result(exit_code, contents)
+    return request
 
 
 def open_plan(name: str | dict[str, Any]) -> OpenedPlan:

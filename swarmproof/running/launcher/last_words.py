@@ -28,7 +28,8 @@ def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
     raised = next((line for line in reversed(lines) if _RAISED.fullmatch(line)), "")
     if not places or not raised:
         return ""
-    path, number = places[-1].groups()
+    in_script = [place for place in places if _is_script(PurePath(place[1]))]
+    path, number = (in_script or places)[-1].groups()
     where = f"line {number} of {PurePath(path).name}"
     if missing := _MISSING.fullmatch(raised):
         if image:
@@ -50,5 +51,9 @@ def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
 
 def _involves_locustfile(path: PurePath) -> bool:
     """Whether a frame in this file is the user's code, or Locust's import of it."""
+    return path.name == "load_locustfile.py" or _is_script(path)
+
+
+def _is_script(path: PurePath) -> bool:
     is_installed = not {"site-packages", "dist-packages"}.isdisjoint(path.parts)
-    return path.name == "load_locustfile.py" or not (is_installed or any(map(path.is_relative_to, _OUR_FOLDERS)))
+    return not (is_installed or any(map(path.is_relative_to, _OUR_FOLDERS)))

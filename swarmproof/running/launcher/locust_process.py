@@ -119,7 +119,14 @@ def _script_arguments(load: Load, options: Mapping[str, Any]) -> list[str]:
 class LocustFleet:
     """The Locust processes of one run. `commander` is the master or only process; `finished` is set when it ends."""
 
-    def __init__(self, run: RunDirectory, load: Load, guard: Guard, say: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        run: RunDirectory,
+        load: Load,
+        guard: Guard,
+        say: Callable[[str], None],
+        commander_job: Callable[..., LoadJob] = LoadJob,
+    ) -> None:
         self.finished = threading.Event()
         self.lost_workers: list[str] = []
         self.web_address: str | None = None
@@ -177,7 +184,9 @@ class LocustFleet:
                 self._pod_workers = self._in_pods(load.pods, names, job, port)
             else:
                 self.workers = [self._process(name, job, worker) for name in names]
-        self.commander = self._process("locust", LoadJob(source, arguments, self._context, str(self._settings)), role)
+        self.commander = self._process(
+            "locust", commander_job(source, arguments, self._context, str(self._settings)), role
+        )
         logs = [self.commander.log_path, *(worker.log_path for worker in self._all_workers)]
         self.output = ScriptOutput(logs if source == USER_SCRIPT else [], say)
 

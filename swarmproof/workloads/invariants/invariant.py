@@ -20,6 +20,7 @@ from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, Fina
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.run.invariants import BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records.run.run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
@@ -222,6 +223,12 @@ class _Evaluation:
                     )
         return HELD, Message("")
 
+    def run_once(self) -> tuple[str, Message]:
+        """As `run`, without retries and repetitions."""
+        with self.client as client:
+            client.retry_until = 0.0
+            return self._outcome(client)
+
     def _are_answered_alike(self, reads: Sequence[Any]) -> bool:
         with contextlib.suppress(ReadError), self._time_limit():
             return all(
@@ -299,6 +306,13 @@ class InvariantFinalReader(FinalReader):
 
     def read(self) -> None:
         """Run each invariant, and record its outcome."""
+        if journal := Rehearsal.journal:
+            for name, declared in list(_DECLARED.items()):
+                with journal.step(name) as step:
+                    outcome, message = _Evaluation(declared, self.phase.environment).run_once()
+                    if outcome != HELD:
+                        step.fail(message.text)
+            return
         if not LedgerFinalReader.ledgers:
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests
         update_run_info(self.phase.run, RunInfo(load_effects=_LOAD_WATCH.effects()))

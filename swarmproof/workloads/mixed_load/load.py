@@ -5,7 +5,7 @@ import itertools
 import os
 import random
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from locust import HttpUser, events, task
@@ -13,6 +13,7 @@ from locust.exception import RescheduleTask
 
 from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import remember_secret
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.workloads.ledger.readers.read_client import ReadClient, ReadError
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
 from swarmproof.workloads.mixed_load.objects import Created, Interruptions, Objects, Reference
@@ -145,6 +146,9 @@ class MixedLoadUser(HttpUser):
         super().__init__(*arguments, **named)  # type: ignore[no-untyped-call]
         self.api._log_in(self.client)
         self._own: dict[Objects, list[Created]] = defaultdict(list)
+        if Rehearsal.journal and MixedLoadUser.take_turn in self.tasks:
+            others = [other for other in self.tasks if other is not MixedLoadUser.take_turn]
+            self.tasks = [*map(self._task_for, self.api._resources), *others]
 
     def on_start(self) -> None:
         """Create the mere parents outside the statistics, where a request is expected to recur after a fault."""
@@ -158,7 +162,19 @@ class MixedLoadUser(HttpUser):
     def take_turn(self) -> None:
         """Create an object. Read one of this user's, update it and read it again. Every second time, delete it."""
         lap, place = divmod(next(self.api._turns), len(self.api._resources))
-        objects = self.api._resources[place]
+        self._take_turn(self.api._resources[place], lap)
+
+    def _task_for(self, objects: Objects) -> Callable[[Any], None]:
+        """Return the task with which `swarmproof try` sends every kind of request to one resource."""
+
+        def take_turns(_user: Any) -> None:
+            for lap in range(TURNS_PER_DELETION):
+                self._take_turn(objects, lap)
+
+        take_turns.__name__ = objects.name
+        return take_turns
+
+    def _take_turn(self, objects: Objects, lap: int) -> None:
         own = self._own[objects]
         if len(own) < MAX_OBJECTS and (new := objects.create(self.client)):
             own.append(new)

@@ -11,6 +11,7 @@ from gevent.lock import RLock
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
@@ -76,7 +77,9 @@ class ResourceRaces(ResourceStep):
                 auditor.renew_scope()
                 if auditor.proof and auditor.declared.has_list:
                     record_list(auditor)
-            raced = [auditor for auditor in auditors if auditor.proof and auditor.declared.races]
+            raced = [
+                auditor for auditor in auditors if auditor.proof and auditor.declared.races and not Rehearsal.journal
+            ]
             budget = Budget(len(raced) * len(notes.RACE_KINDS))
             for auditor, race in itertools.product(raced, notes.RACE_KINDS):
                 result = _race(auditor, race, budget)

@@ -55,7 +55,7 @@ def test_it_starts_kills_and_judges_the_server(script: Path, tmp_path: Path) -> 
     command = """sh -c 'exec ./serve "8123"'"""
     done = swarmproof("new", "plan", "load/pages.py", "--command", command, directory=tmp_path)
     assert done.returncode == 0, done.stderr
-    assert "now: swarmproof run plan.toml" in done.stdout
+    assert "now: swarmproof try plan.toml\nthen: swarmproof run plan.toml" in done.stdout
     _, plan, _ = load_plan(str(tmp_path / "plan.toml"))
     (target,), (fault,) = plan.target, plan.fault
     assert target.kind == "command"

@@ -61,6 +61,8 @@ OPTIONAL = {
 #: Wrapped only for workers in pods, and when swarmproof starts Locust. httpx adds three if the script imports it.
 SOMETIMES = {
     "os": "access lstat stat",
+    "pdb": "set_trace",
+    "locust.user.task.TaskSet": "__init__",
     "locust.main": "load_locustfile setup_logging",
     "locust.argument_parser.LocustArgumentParser": "error parse_known_args",
     "locust.argument_parser.LocustConfigParser": "parse",
@@ -68,8 +70,8 @@ SOMETIMES = {
 SCRIPT = """
 import __main__, colorsys, functools, locust, swarmproof
 from swarmproof import Ledger, Resource, invariant
-from swarmproof.load.locust_adapter import parsers, startup
-from swarmproof.load.locust_adapter.runtime import path_watch
+from swarmproof.load.locust_adapter import parsers, startup, task_walk
+from swarmproof.load.locust_adapter.runtime import debugger, path_watch
 
 orders = Ledger("orders", read=lambda client: [])
 Resource("/notes/{id}", create="POST /notes", fields=["text"])
@@ -85,6 +87,8 @@ class Customer(locust.User):
             pass
         path_watch.watch_paths(lambda _: False, print)
         parsers.intercept_parsing(print, print, print)
+        task_walk.walk_task_sets()
+        debugger.debug_on(None, print)
         startup.load_without_working_directory()
         startup.wrap_logging_setup(print)
         for name in ("rgb_to_hls", "rgb_to_hsv", "rgb_to_hsv"):  # the two mistakes that must be found

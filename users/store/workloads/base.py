@@ -68,4 +68,5 @@ def _task(name: str) -> Callable[[Any], None]:
     def task(user: Any) -> None:
         getattr(user.workload, name)(user.client)
 
+    task.__name__ = name
     return task

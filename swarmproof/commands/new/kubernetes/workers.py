@@ -25,6 +25,7 @@ unless you administer the namespace, have the workers' Role granted:
   kubectl --context CONTEXT -n NAMESPACE apply -f {role}
   kubectl --context CONTEXT -n NAMESPACE create rolebinding swarmproof-fleet --role swarmproof-fleet --user USER
 then, for a plan with a kubernetes target:
+  swarmproof try plan.toml
   swarmproof run plan.toml --workers 2 --kubernetes image={image}
 for another plan, add: --kubernetes context=CONTEXT --kubernetes namespace=NAMESPACE"""
 

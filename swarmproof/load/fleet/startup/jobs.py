@@ -77,6 +77,19 @@ class LoadJob(PlannedJob):
 
 
 @dataclass(frozen=True)
+class TryJob(LoadJob):
+    """Run each task, reader and invariant once, for `swarmproof try`."""
+
+    kind: ClassVar[str] = "try"
+    #: The name of the only task to run; "" for all.
+    task: str = ""
+    task_timeout_s: float = 0.0
+    is_verbose: bool = False
+    #: The named pipe from which the debugger reads.
+    commands_pipe: str = ""
+
+
+@dataclass(frozen=True)
 class ReadJob(PlannedJob):
     """Do the final reads of the stores in place of the process that ran the load."""
 
@@ -114,5 +127,7 @@ def take_job() -> Job | None:
     kind = fields.pop("kind")
     if kind == InspectJob.kind:
         return InspectJob(Question(**fields["question"]), fields["result_fd"])
-    planned: dict[str, type[LoadJob | ReadJob | RolesJob]] = {one.kind: one for one in (LoadJob, ReadJob, RolesJob)}
+    planned: dict[str, type[LoadJob | ReadJob | RolesJob]] = {
+        one.kind: one for one in (LoadJob, TryJob, ReadJob, RolesJob)
+    }
     return planned[kind](**fields | {"context": PlanContext.from_json(fields["context"])})

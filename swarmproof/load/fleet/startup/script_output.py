@@ -21,7 +21,7 @@ from swarmproof.load.locust_adapter.startup import wrap_logging_setup
 MARK: Final = "script  "
 #: The name of the log handler whose lines are marked.
 SCRIPT_HANDLER: Final = "swarmproof.script"
-_HOST_MARK: Final = "host  "
+HOST_MARK: Final = "host  "
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
 #: So many different lines are counted at a time.
@@ -93,7 +93,7 @@ def marking_script_output() -> Iterator[None]:
 
 def announce_host(line: str) -> None:
     """In a Locust process: have the supervisor print a line about a class's host."""
-    print(_HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
+    print(HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
 
 
 class ScriptOutput:
@@ -144,7 +144,7 @@ class ScriptOutput:
         lines = [
             line.rstrip("\r")
             for line in data.decode("utf-8", "replace").split("\n")
-            if line.startswith((MARK, _HOST_MARK))
+            if line.startswith((MARK, HOST_MARK))
         ]
         if start > offset and lines:
             lines.insert(0, f"{MARK}... {start - offset} bytes are not shown; see {path}")

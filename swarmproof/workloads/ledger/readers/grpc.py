@@ -3,6 +3,7 @@
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.rehearsal.hooks import note_read
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.grpc import Code
 from swarmproof.protocols.host import parse_host
@@ -41,6 +42,7 @@ class _ReadAccounts(Accounts):
         is_absent = code is Code.NOT_FOUND and not rpc.received_bytes
         if not (code is Code.OK or is_absent or rpc.is_expected or isinstance(rpc.failure, Cancelled)):
             client.error = ReadError(f"{method.path} failed: {code.name}: {details}", _LIKE_HTTP.get(code, 0))
+        note_read("grpc", method.path, rpc.return_ns - rpc.intended_ns, rpc.response, client.error and rpc.failure)
 
     def life_of(self, rpc: Rpc) -> None:
         self._client.note_call(writes=False, streams=True)

@@ -12,6 +12,7 @@ from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.load.fleet.recording.observers import observing
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
@@ -78,6 +79,10 @@ class Proof:
         self._greenlet.join(GRACE_S)
         self._greenlet.kill(timeout=GRACE_S)
 
+    def attempt(self, reader: Reader) -> None:
+        """Try to prove a reader now."""
+        self._prove_all([reader])
+
     def _hold_faults(self, pending: Sequence[Reader]) -> None:
         self._hold_until = min(time.monotonic() + self._hold_s, self._hold_limit)
         has_ledger = any(reader.ledger.driver is None for reader in pending)
@@ -86,6 +91,9 @@ class Proof:
 
     @observing()
     def _run(self, baseline_until: float) -> None:
+        if Rehearsal.journal:  # each reader runs in its step
+            self._has_baseline.set()
+            return
         lists = [reader for reader in self._readers if reader.ledger.read is not None]
         for reader in lists:
             with contextlib.suppress(Exception):  # the proof reports it

@@ -18,6 +18,7 @@ from swarmproof.load.recording.failures import (
     UserCodeRaised,
 )
 from swarmproof.load.recording.requests import Recording
+from swarmproof.load.rehearsal.hooks import note_read
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, BrokenReader, ReadClient, ReadError, describe
 
@@ -34,13 +35,17 @@ class _ReaderRecording(Recording):
         self._reader, self._client, self._connector = reader, client, client.connector
         self.request_type, self.breaker = client.request_type, None
 
-    def succeeded(self, name: str, *_: Any, **__: Any) -> None:
+    def succeeded(  # noqa: PLR0917
+        self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int = 0, response: Any = None
+    ) -> None:
+        note_read(self.request_type, name, return_ns - intended_ns, response)
         if self._connector.preparing is None:
             self._reader.note_call(writes=True)  # any method may
 
     def failed(
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, failure: RequestFailure, **_: Any
     ) -> None:
+        note_read(self.request_type, name, return_ns - intended_ns, failure=failure)
         if self._connector.preparing is None and not isinstance(failure, UnexpectedResult):
             self._reader.error = _read_error(f"{name} failed: {failure}", failure)
             self._client.connection.leave_node()

@@ -18,6 +18,7 @@ import requests
 from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.observers import observing
+from swarmproof.load.rehearsal.hooks import Rehearsal, note_read
 from swarmproof.workloads.ledger.readers.read_trace import Trace
 
 #: For one request, and for a reader that neither gets a response nor yields a value.
@@ -202,6 +203,7 @@ class ReadClient(requests.Session):
                 response.__class__ = Response
                 self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
                 self.trace.add(response, is_streamed=bool(options.get("stream")))
+                note_read(method, url, response.elapsed.total_seconds() * 1e9, response)
                 if not self._is_error(status):
                     return response
                 hint = "log in with login=" if status in _DENIED else ""
@@ -232,11 +234,11 @@ def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
     def watch() -> None:
         while True:
             gevent.sleep(RETRY_S)
-            if why := why_overdue():
+            if not Rehearsal.is_debugged and (why := why_overdue()):
                 gevent.kill(caller, _Overdue(why))
 
     def on_cpu_time(*_: Any) -> None:
-        if gevent.getcurrent() is caller and (why := why_overdue()):
+        if gevent.getcurrent() is caller and not Rehearsal.is_debugged and (why := why_overdue()):
             raise _Overdue(why)
 
     watcher = gevent.spawn(watch)

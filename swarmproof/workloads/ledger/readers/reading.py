@@ -12,6 +12,7 @@ from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.observers import bypass_faults
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
@@ -29,6 +30,7 @@ from swarmproof.workloads.ledger.readers.read_writes import (
     writes_in,
 )
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
+from swarmproof.workloads.ledger.readers.rehearsal import rehearse_reads
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
 
@@ -79,8 +81,7 @@ class FinalRead:
             writes = self._edits.applied_to(writes)
         self.reader, self._parent, self._faults_ns = reader, parent, faults_ns
         self._writes = writes
-        if reader.ignores_ids:
-            self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(writes)}.values())[::-1]
+        self.follow_proof()
         self.snapshot = Snapshot()
         self._problem: Message | None = None
         #: Settled: no further read is needed. Closed: none is allowed, because it failed or its time is up.
@@ -217,6 +218,28 @@ class FinalRead:
     def is_only_confirming(self) -> bool:
         """Whether all was found, and no deadline has to be waited for."""
         return not (self._problem or self._missing or self._values.behind or self._within_s)
+
+    @property
+    def required(self) -> Sequence[Write]:
+        """The writes that the latest read had to find."""
+        return self._expected
+
+    @property
+    def outdated(self) -> Sequence[Write]:
+        """The entries that the latest read did not show as last edited."""
+        return self._values.behind
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the latest read succeeded, but lacked a write or an edit."""
+        return not self._problem and bool(self._missing or self.outdated)
+
+    def follow_proof(self) -> None:
+        """Look for refs alone, if the proof has shown that the reader ignores ids."""
+        if self.reader.ignores_ids:
+            self._writes = list({one.ref: one._replace(server_id=None) for one in reversed(self._writes)}.values())[
+                ::-1
+            ]
 
     @property
     def error(self) -> str:
@@ -415,7 +438,10 @@ class LedgerFinalReader(FinalReader):
         """Poll every ledger until its result is settled, and record that."""
         try:
             self._proof.stop()
-            self._poll(self._final_reads())
+            if journal := Rehearsal.journal:
+                rehearse_reads(self._final_reads(), self._proof, self.phase, journal)
+            else:
+                self._poll(self._final_reads())
         finally:
             for listener in self._listeners:
                 listener.stop()

@@ -1,0 +1,82 @@
+"""`swarmproof try`: each task, reader and invariant once."""
+
+import contextlib
+from collections.abc import Iterator
+from typing import Annotated, Any, Final
+
+import typer
+
+from swarmproof.commands.options import Host, Options
+from swarmproof.commands.plans import LAUNCH, OPENER, RunCommand
+
+_EXIT_FAILED: Final = 1
+#: The options of a run that say how much load there is. Locust's settings may hold them, and they are ignored.
+_OF_LOAD: Final = (
+    *("--users=", "--spawn-rate=", "--run-time=", "--workers=", "--threshold=", "--web", "--only-summary"),
+    *("--expect-workers=", "--master-bind-host=", "--master-bind-port="),
+)
+
+
+@contextlib.contextmanager
+def _failing_on_mistakes() -> Iterator[None]:
+    """A mistake in the plan or script is what this command looks for, and no harness error."""
+    try:
+        yield
+    except typer.Exit:
+        raise
+    except Exception as error:
+        from swarmproof.report.text.printer import Printer
+        from swarmproof.running.api.execution import PLAN_ERRORS
+        from swarmproof.targets.runtime.program import common_errors
+
+        if not isinstance(error, (*PLAN_ERRORS, *common_errors())):
+            raise
+        Printer().error(str(error))
+        raise typer.Exit(_EXIT_FAILED) from None
+
+
+class TryCommand(RunCommand):
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        with _failing_on_mistakes():
+            return super().parse_args(ctx, args)
+
+    def is_ignored(self, word: str) -> bool:
+        return word.startswith(_OF_LOAD)
+
+
+def try_(
+    plan: Annotated[str, typer.Argument(help="A TOML file, locustfiles, or a built-in plan.")],
+    *,
+    host: Host = None,
+    task: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Run only this task, such as buy or Customer.buy.")
+    ] = None,
+    task_timeout: Annotated[
+        str, typer.Option(metavar="TIME", help="Stop a task or hook that takes longer than this.")
+    ] = "10s",
+    options: Options = None,
+    verbose: Annotated[bool, typer.Option("--verbose", "-v", help="Print every request and reply.")] = False,
+    context: typer.Context = None,  # type: ignore[assignment]  # typer recognises no optional context
+) -> None:
+    """Run each task, reader and invariant once, and show what failed and why.
+
+    It starts the plan's targets, but injects no faults and gives no verdict. It also takes user classes, `--tags` and
+    the locustfile's options. `breakpoint()` works.
+
+    Exit code: 0 if every step passed, otherwise 1.
+
+    Example: `swarmproof try plan.toml`, `swarmproof try locustfile.py -H http://127.0.0.1:8000 --task buy -v`
+    """
+    from swarmproof.records.durations import parse_duration_s
+    from swarmproof.running.api.execution import request_for
+    from swarmproof.running.plan.errors import PlanError
+    from swarmproof.running.plan.overrides import parsed
+    from swarmproof.running.rehearsal.session import TryOptions, rehearse
+
+    with _failing_on_mistakes():
+        if not (timeout_s := parsed("--task-timeout: ", parse_duration_s, task_timeout)):
+            raise PlanError("--task-timeout must be more than 0")
+        overrides = {"host": host, "options": options}
+        request = request_for(plan, overrides, context.meta[LAUNCH], opened=context.meta[OPENER](plan))
+        has_passed = rehearse(request, TryOptions(task or "", timeout_s, verbose))
+    raise typer.Exit(0 if has_passed else _EXIT_FAILED)

@@ -1,0 +1,212 @@
+"""Makes Locust run each task of a user once. Its loop still runs them: only the choice of the next one is replaced."""
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import Any, Final, Protocol
+
+from locust import MarkovTaskSet, SequentialTaskSet, TaskSet
+from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopUser
+from locust.user.task import DefaultTaskSet
+from locust.user.users import PytestUser
+
+from swarmproof.load.locust_adapter import patches
+from swarmproof.load.locust_adapter.task_lists import is_task_set
+
+#: The longest `self.wait()` within a task. Without any, a task that polls would flood the server.
+_POLL_S: Final = 0.1
+
+
+class Observer(Protocol):
+    def begin(self, name: str) -> None:
+        """A task or a task set's hook begins."""
+
+    def stoppable(self) -> AbstractContextManager[None]:
+        """The context of a task or task set, which is left early when a step takes too long."""
+
+    def after_tasks(self) -> None:
+        """Return when the user is to stop."""
+
+
+class NoUsers:
+    """A dispatcher that starts no users."""
+
+    dispatch_in_progress = False
+
+    def __init__(self, **_: Any) -> None:
+        pass
+
+    def new_dispatch(self, *_: Any, **__: Any) -> None:
+        pass
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(())
+
+
+def walk_task_sets() -> None:
+    """From now on, the task sets of a user that `TaskWalk.run` runs follow that walk."""
+
+    @patches.around(TaskSet, "__init__")
+    def adopting(initialize: patches.Function, self: Any, parent: Any) -> None:
+        initialize(self, parent)
+        if walk := vars(self.user).get("swarmproof_walk"):
+            walk.adopt(self)
+
+
+class TaskWalk:
+    """The tasks that remain for one user class. `selected` is the name of the only task to run, or ""."""
+
+    def __init__(self, user_class: type, selected: str, observer: Observer) -> None:
+        self._user_class, self._selected, self._observer = user_class, selected, observer
+        #: Pairs of a user or task set class and its task.
+        self.begun: set[tuple[type, Any]] = set()
+        self._scheduled: set[str] = set()
+        self._entered: list[type] = []
+        self._is_in_step = False
+
+    def names(self, user: Any) -> list[str]:
+        """Return the names of all tasks of a user."""
+        return list(dict.fromkeys(self._name(*pair) for pair in _leaves(type(user), _tasks_of(user), set())))
+
+    def remaining(self, user: Any) -> list[str]:
+        pairs = _leaves(type(user), _tasks_of(user), set())
+        return list(dict.fromkeys(self._name(*pair) for pair in pairs if self._is_due(*pair)))
+
+    def run(self, user: Any, on_error: Callable[[Exception], None]) -> None:
+        """Run the user in place of `user.run()`. `on_error` gets the exceptions for which Locust has no event."""
+        if not isinstance(user, PytestUser):
+            user.swarmproof_walk = self
+            type(user).run(user)
+            return
+        for function in filter(partial(self._is_due, type(user)), _tasks_of(user)):
+            self._begin(type(user), function)
+            with self._observer.stoppable():
+                try:
+                    function.obj(next(function.fixturedef.func(user)))
+                except Exception as error:
+                    on_error(error)
+
+    def adopt(self, task_set: Any) -> None:
+        is_root = isinstance(task_set, DefaultTaskSet)
+        holder = self._user_class if is_root else type(task_set)
+        order, sleep, chosen = self._order(task_set, holder), task_set._sleep, list[Any]()
+
+        def get_next_task() -> Any:
+            if (task := next(order, None)) is not None:
+                chosen[:] = [task]
+                return task
+            if not is_root:
+                raise InterruptTaskSet
+            self._observer.after_tasks()
+            raise StopUser
+
+        def execute_next_task() -> None:
+            task = task_set._task_queue.popleft()
+            if not (chosen and chosen.pop() is task):  # from `schedule_task`, with which a task can repeat itself
+                if (name := self._name(holder, task)) in self._scheduled:
+                    return
+                self._scheduled.add(name)
+            self._execute(task_set, holder, task)
+
+        task_set.get_next_task, task_set.execute_next_task = get_next_task, execute_next_task
+        task_set._sleep = lambda seconds: sleep(min(seconds, _POLL_S) if self._is_in_step else 0)
+        self._is_in_step = True
+        for hook in () if is_root else ("on_start", "on_stop"):
+            if getattr(holder, hook) is not getattr(TaskSet, hook):
+                setattr(task_set, hook, partial(self._call_hook, f"{holder.__name__}.{hook}", getattr(task_set, hook)))
+
+    def _call_hook(self, name: str, hook: Callable[[], None]) -> None:
+        self._observer.begin(name)
+        hook()
+
+    def _execute(self, task_set: Any, holder: type, task: Any) -> None:
+        if is_task_set(task):
+            self.begun.add((holder, task))
+        else:
+            self._begin(holder, task)
+        self._entered.append(holder)
+        try:
+            with self._observer.stoppable():
+                task_set.execute_task(task)
+        except (RescheduleTask, RescheduleTaskImmediately):
+            pass  # they differ only in the think time
+        finally:
+            self._entered.pop()
+            self._is_in_step = False
+
+    def _begin(self, holder: type, task: Any) -> None:
+        self.begun.add((holder, getattr(task, "__func__", task)))
+        self._is_in_step = True
+        self._observer.begin(self._name(holder, task))
+
+    def _order(self, task_set: Any, holder: type) -> Iterator[Any]:
+        is_due = partial(self._is_due, holder)
+        tasks = _tasks_of(task_set.user if holder is self._user_class else task_set)
+        if not tasks:  # the script chooses them itself, or Locust raises its error
+            yield type(task_set).get_next_task(task_set)
+        elif isinstance(task_set, MarkovTaskSet):
+            yield (current := tasks[0])
+            while path := next((path for path in _paths(holder, current) if is_due(path[-1])), None):
+                yield from path
+                current = path[-1]
+        elif isinstance(task_set, SequentialTaskSet):
+            for place, task in enumerate(tasks):
+                if task not in self._entered and (not self._selected or any(map(is_due, tasks[place:]))):
+                    yield task
+        else:
+            for task in tasks:
+                before = -1
+                # A task set that interrupted itself is entered again, but a sequence would only repeat its start.
+                while is_due(task) and before < len(self.begun):
+                    before = len(self.begun)
+                    yield task
+
+    def _is_due(self, holder: type, task: Any) -> bool:
+        is_new = (holder, getattr(task, "__func__", task)) not in self.begun
+        if not is_task_set(task):
+            name = self._name(holder, task)
+            return is_new and (
+                not self._selected or f".{self._user_class.__name__}.{name}".endswith(f".{self._selected}")
+            )
+        entered = {holder, *self._entered}
+        if task in entered or (not is_new and issubclass(task, SequentialTaskSet | MarkovTaskSet)):
+            return False
+        if not (tasks := _tasks_of(task)):
+            return is_new and not self._selected
+        return any(self._is_due(*pair) for pair in _leaves(task, tasks, entered))
+
+    def _name(self, holder: type, task: Any) -> str:
+        task = getattr(task, "func", task)  # functools.partial
+        name = str(getattr(task, "__name__", None) or getattr(task, "name", type(task).__name__))
+        return name if holder is self._user_class else f"{holder.__name__}.{name}"
+
+
+def _tasks_of(holder: Any) -> list[Any]:
+    """`holder` is a user, a task set or its class."""
+    kind: Any = holder if isinstance(holder, type) else type(holder)
+    if issubclass(kind, MarkovTaskSet):
+        return list(dict.fromkeys([kind.current, *(path[-1] for path in _paths(kind, kind.current))]))
+    tasks = holder.functions if issubclass(kind, PytestUser) else holder.tasks or ()
+    return list(tasks if issubclass(kind, SequentialTaskSet) else dict.fromkeys(tasks))
+
+
+def _leaves(holder: type, tasks: Iterable[Any], seen: set[type]) -> Iterator[tuple[type, Any]]:
+    seen.add(holder)
+    for task in tasks:
+        if not is_task_set(task):
+            yield holder, task
+        elif task not in seen:
+            yield from _leaves(task, _tasks_of(task), seen)
+
+
+def _paths(chain: type, start: Any) -> Iterator[list[Any]]:
+    """Yield the shortest series of transitions to each other task of a Markov chain, the nearest first."""
+    waiting, seen = deque([[start]]), {start}
+    while waiting:
+        path = waiting.popleft()
+        for task in (getattr(chain, name) for name in path[-1].transitions):
+            if task not in seen:
+                seen.add(task)
+                waiting.append([*path, task])
+                yield [*path[1:], task]

@@ -1,0 +1,80 @@
+"""Stops a step that takes too long, whether it waits, computes, or catches every exception."""
+
+import contextlib
+import signal
+import sys
+import time
+from collections.abc import Callable, Iterator
+from traceback import walk_stack
+from types import FrameType
+from typing import Any, Final
+
+import gevent
+
+from swarmproof.load.fleet.recording.script_exceptions import is_users
+from swarmproof.load.rehearsal.hooks import Rehearsal
+
+_POLL_S: Final = 0.1
+#: The time for a stopped step's `finally` blocks.
+_GRACE_S: Final = 0.5
+
+
+class Overdue(BaseException):
+    """Raised in a step whose time is up."""
+
+
+class TimeLimits:
+    def __init__(self, limit_s: float) -> None:
+        self.limit_s = limit_s
+        #: By greenlet: the deadline, and what to call with its stack when that first passes.
+        self._running: dict[Any, tuple[float, Callable[[list[FrameType]], None] | None]] = {}
+
+    def start(self, on_overdue: Callable[[list[FrameType]], None]) -> None:
+        """Limit the current greenlet from now on."""
+        self._running[gevent.getcurrent()] = time.monotonic() + self.limit_s, on_overdue
+
+    def cancel(self) -> None:
+        self._running.pop(gevent.getcurrent(), None)
+
+    @contextlib.contextmanager
+    def enforced(self) -> Iterator[None]:
+        timer = gevent.get_hub().loop.timer(_POLL_S, _POLL_S)
+        timer.start(self._stop_waiting)
+        signal.signal(signal.SIGALRM, self._stop_busy)
+        signal.setitimer(signal.ITIMER_REAL, self.limit_s, _POLL_S)
+        try:
+            yield
+        finally:
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            timer.close()
+
+    def _stop_waiting(self) -> None:
+        for greenlet in list(self._running):
+            if self._must_stop(greenlet, greenlet.gr_frame):
+                greenlet.throw(Overdue)
+
+    def _stop_busy(self, _number: int, frame: FrameType | None) -> None:
+        if self._must_stop(gevent.getcurrent(), frame):
+            raise Overdue
+
+    def _must_stop(self, greenlet: Any, top: FrameType | None) -> bool:
+        if Rehearsal.is_debugged or top is None or greenlet not in self._running:
+            return False
+        deadline, on_overdue = self._running[greenlet]
+        if time.monotonic() < deadline:
+            return False
+        self._running[greenlet] = time.monotonic() + _GRACE_S, None
+        frames = [frame for frame, _ in walk_stack(top)]
+        if on_overdue is not None:
+            on_overdue(frames)
+        else:  # the script has caught it, so it is raised again in the `except` clause
+            for frame in filter(is_users, frames):
+                frame.f_trace = _raise_at_next_line
+            sys.settrace(lambda *_: None)
+        return True
+
+
+def _raise_at_next_line(_frame: FrameType, event: str, _argument: Any) -> Any:
+    if event == "line":
+        raise Overdue  # Python then ends the tracing
+    return _raise_at_next_line

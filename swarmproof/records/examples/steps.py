@@ -1,0 +1,94 @@
+"""What Locust reports to `swarmproof try`. Entries are lines of its log, and so stay in order with the script's."""
+
+import json
+import os
+from dataclasses import asdict, dataclass, field
+from typing import Any, Final
+
+from swarmproof.records.examples.exchange import Exchange
+
+_MARK: Final = "try  "
+
+
+@dataclass
+class Request:
+    """A request, a connection attempt or a push. Its texts are redacted."""
+
+    exchange: Exchange
+    took_ms: float | None = None
+    #: The script's file and line.
+    place: str = ""
+    #: Bytes that gave no reply: in hex, and as text if they are readable.
+    unread: list[str] = field(default_factory=list)
+    #: How often it happened in a row.
+    count: int = 1
+    is_http: bool = False
+    #: Whether its bodies are those of an opening handshake, with their headers.
+    is_handshake: bool = False
+
+
+@dataclass
+class Step:
+    """A task, hook, reader or invariant that has ended. Its texts are redacted."""
+
+    #: The user class, or "" for a step that belongs to none.
+    owner: str
+    name: str
+    requests: list[Request] = field(default_factory=list)
+    omitted_requests: int = 0
+    #: Why it failed, besides its failed requests.
+    problems: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    #: False if it did not run or had nothing to check, and so is no success.
+    was_tried: bool = True
+    #: That of the user class.
+    host: str = ""
+
+    @property
+    def has_failed(self) -> bool:
+        return bool(self.problems) or any(request.exchange.error for request in self.requests)
+
+
+@dataclass
+class Began:
+    """A step has begun. The supervisor names it if Locust dies or hangs."""
+
+    owner: str
+    name: str
+
+
+@dataclass
+class DebuggerOutput:
+    text: str
+    #: Whether the debugger now waits for a command.
+    is_prompt: bool = False
+
+
+@dataclass
+class Finished:
+    """Locust has reported everything."""
+
+
+Entry = Step | Began | DebuggerOutput | Finished
+_KINDS: Final[dict[str, Any]] = {kind.__name__: kind for kind in (Step, Began, DebuggerOutput, Finished)}
+
+
+def write_entry(entry: Entry) -> None:
+    """Append to the log of this process, past any wrapper of `sys.stdout`."""
+    os.write(1, f"\n{_MARK}{json.dumps([type(entry).__name__, asdict(entry)])}\n".encode())
+
+
+def read_entry(line: str) -> Entry | None:
+    """Return None for any other line of the log."""
+    if not line.startswith(_MARK):
+        return None
+    try:
+        kind, fields = json.loads(line.removeprefix(_MARK))
+        if kind == Step.__name__:
+            fields["requests"] = [
+                Request(**row | {"exchange": Exchange(**row["exchange"])}) for row in fields["requests"]
+            ]
+        entry: Entry = _KINDS[kind](**fields)
+    except (ValueError, TypeError, KeyError):
+        return None
+    return entry

@@ -1,0 +1,92 @@
+"""Follows the log of a `try` job: prints its steps and the script's output, and connects the debugger to the user."""
+
+import contextlib
+import os
+import sys
+from importlib import import_module
+from pathlib import Path
+from typing import Final
+
+from swarmproof.core.redaction.logs import are_logs_private
+from swarmproof.load.fleet.startup.script_output import HOST_MARK, MARK, ScriptOutput
+from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Finished, Step, read_entry
+from swarmproof.records.step_progress import StallTimer
+from swarmproof.report.text.printer import Printer
+from swarmproof.report.text.steps import step_lines
+
+#: Of the script's output in one step, which may be an endless loop.
+_MAX_SCRIPT_LINES: Final = 100
+
+
+class StepOutput(ScriptOutput):
+    """It creates `pipe`, from which the debugger reads."""
+
+    def __init__(self, log: Path, pipe: Path, printer: Printer, *, is_verbose: bool) -> None:
+        super().__init__([], printer.say)
+        self._log, self._printer, self._is_verbose = log, printer, is_verbose
+        os.mkfifo(pipe, 0o600)
+        self._commands_fd = os.open(pipe, os.O_RDWR)
+        self._offset = self._script_lines = self.tried = self.untried = 0
+        self._owner = ""
+        self.failed: list[Step] = []
+        self.latest: Began | None = None
+        self.is_finished = self.is_debugged = self._is_closed = False
+        #: Restarted by each entry.
+        self.silence = StallTimer()
+
+    def close(self) -> None:
+        """This also ends a debugger that waits."""
+        self._is_closed = True
+        os.close(self._commands_fd)
+
+    def show_new(self) -> None:
+        with self._log.open("rb") as log:
+            end = log.seek(0, os.SEEK_END)
+            log.seek(self._offset)
+            while self._offset < end and (data := log.readline()).endswith(b"\n"):
+                self._offset += len(data)
+                line = data.decode(errors="replace").rstrip()
+                if entry := read_entry(line):
+                    self.show(entry)
+                elif line.startswith((MARK, HOST_MARK)):
+                    self._script_lines += 1
+                    if self._script_lines <= _MAX_SCRIPT_LINES:
+                        self._printer.say(line if self._script_lines < _MAX_SCRIPT_LINES else f"{MARK}...")
+
+    def show(self, entry: Entry) -> None:
+        match entry:
+            case Began():
+                self.latest, self._script_lines = entry, 0
+            case Step():
+                self._show_step(entry)
+            case DebuggerOutput(text, is_prompt=False):
+                self._printer.result(text)
+            case DebuggerOutput(text) if not self._is_closed:
+                self._ask(text)
+            case Finished():
+                self.is_finished = True
+        self.silence.restart()
+
+    def _show_step(self, step: Step) -> None:
+        lines = step_lines(step, is_verbose=self._is_verbose, has_bodies=not are_logs_private())
+        heading = [step.owner] if step.owner not in ("", self._owner) else []
+        self._printer.evidence("\n".join([*heading, *lines]))
+        self._owner = step.owner
+        self.tried += step.was_tried or step.has_failed
+        self.untried += not (step.was_tried or step.has_failed)
+        if step.has_failed:
+            self.failed.append(step)
+
+    def _ask(self, prompt: str) -> None:
+        self.is_debugged = True
+        if sys.stdin and sys.stdin.isatty():
+            with contextlib.suppress(ImportError):
+                import_module("readline")  # gives `input` its editing and history
+        try:
+            command = input(prompt)
+        except EOFError:
+            self._printer.result(command := "continue")
+        StallTimer.restart_all()
+        if command.strip() in ("q", "quit", "exit"):  # Locust would catch the debugger's exception, and go on
+            raise KeyboardInterrupt
+        os.write(self._commands_fd, f"{command}\n".encode(errors="replace"))

@@ -1,0 +1,148 @@
+"""`swarmproof try` from top to bottom. It is a run without faults, load or verdict, in a temporary directory."""
+
+import re
+import shutil
+import tempfile
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from swarmproof.core.redaction.logs import are_logs_private, quote_output
+from swarmproof.load.fleet.startup.jobs import TryJob
+from swarmproof.records.examples.steps import Began, Step
+from swarmproof.records.run.run_info import FinalRead, RunInfo, write_run_info
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.text.printer import Printer
+from swarmproof.running.launcher.locust_process import LocustFleet
+from swarmproof.running.load import describe_load
+from swarmproof.running.reads.read_back import describe, print_cleanup
+from swarmproof.running.reads.read_phase import POLL_S, ReadPhase
+from swarmproof.running.rehearsal.output import StepOutput
+from swarmproof.running.request import LoadRefused, RunRequest
+from swarmproof.running.run import resolve, start_targets
+from swarmproof.running.run_facts import facts_at_start
+from swarmproof.running.session import FIRST_PROGRESS_WITHIN_S
+from swarmproof.running.supervisor import Supervisor
+from swarmproof.targets.runtime.ending import undisturbed
+from swarmproof.targets.runtime.errors import TargetError
+
+#: Beyond a step's time limit. Locust cannot stop a step that blocks in native code.
+_STOP_WITHIN_S: Final = 10.0
+_LOG_LINES: Final = 12
+#: The keys of [load] that say what a user does, and not how much load there is.
+_SCRIPT_KEYS: Final = {"locustfile", "host", "env", "options"}
+
+
+class TryOptions(NamedTuple):
+    """Fields of `TryJob`."""
+
+    task: str
+    task_timeout_s: float
+    is_verbose: bool
+
+
+class _Printer(Printer):
+    """Leaves out references to the temporary directory, which is gone by the time that the user could look."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__()
+        path = rf"{re.escape(str(folder))}[^\s;)]*"
+        self.without_paths = partial(re.compile(rf" \({path}\)|; see {path}").sub, "")
+
+    def evidence(self, text: str) -> None:
+        super().evidence(self.without_paths(text))
+
+
+def rehearse(request: RunRequest, options: TryOptions) -> bool:
+    """Try a plan, print its steps, and return whether all passed. Raises the same errors as `supervise`."""
+    request = _without_load(request, is_verbose=options.is_verbose)
+    resolved = resolve(request, Printer())
+    folder = Path(tempfile.mkdtemp(prefix="swarmproof-try-")).resolve()
+    printer, supervisor = _Printer(folder), None
+    try:
+        supervisor = Supervisor.for_plan(RunDirectory.create(folder, request.name), resolved, printer)
+        supervisor.guard.protect(folder)
+        start_targets(request, supervisor)
+        output = _run_locust(request, options, supervisor, printer)
+        for node, sentence in supervisor.deaths:
+            output.show(Step("", node.name, problems=[sentence.partition(";")[0]]))
+        _print_logs(supervisor, output.failed, printer)
+    except TargetError as error:
+        printer.error(printer.without_paths(str(error)))
+        return False
+    finally:
+        with undisturbed():
+            if supervisor is not None:
+                supervisor.close()
+            shutil.rmtree(folder, ignore_errors=True)
+    steps = f"{output.tried} step{'s' * (output.tried != 1)}"
+    passed = f"{steps} passed" + (f", and {output.untried} could not be tried" if output.untried else "")
+    names = ", ".join(dict.fromkeys(step.name for step in output.failed))
+    printer.evidence(f"{len(output.failed)} of {steps} failed: {names}" if output.failed else passed)
+    return bool(output.tried) and not output.failed
+
+
+def _without_load(request: RunRequest, *, is_verbose: bool) -> RunRequest:
+    plan = request.plan
+    load = plan.load.model_construct(users=1, **{key: getattr(plan.load, key) for key in _SCRIPT_KEYS})
+    changes = {"load": load, "fault": [], "thresholds": {}, "private_logs": plan.private_logs and not is_verbose}
+    return replace(request, plan=plan.model_copy(update=changes), launch=replace(request.launch, may_be_endless=True))
+
+
+def _run_locust(request: RunRequest, options: TryOptions, supervisor: Supervisor, printer: Printer) -> StepOutput:
+    run, pipe = supervisor.run, supervisor.run.file("debugger")
+    write_run_info(
+        run, RunInfo.from_json(facts_at_start(request.name, request.plan, request.text, (), supervisor.targets))
+    )
+    job = partial(TryJob, commands_pipe=str(pipe), **options._asdict())
+    load = describe_load(request, request.resolved.scenario, supervisor.targets)
+    fleet = LocustFleet(run, load, supervisor.guard, printer.say, job)
+    reads = ReadPhase(run, supervisor, fleet)
+    output = fleet.output = StepOutput(fleet.commander.log_path, pipe, printer, is_verbose=options.is_verbose)
+    try:
+        fleet.start()
+        problem = _follow(fleet, reads, output, options.task_timeout_s)
+        if output.latest is None and not problem:
+            raise LoadRefused(fleet.refusal() or f"Locust ended before any user started; {fleet.last_words()}")
+        stores = reads.run(lambda: None, keeps_locust=False)
+        reads.end_locust()
+    finally:
+        with undisturbed():
+            output.close()
+            reads.abandon()
+            fleet.kill()
+    if not output.is_finished:
+        latest = output.latest or Began("", "locustfile")
+        output.show(Step(latest.owner, latest.name, problems=[problem or f"Locust {fleet.commander.describe_end()}"]))
+    for name, found in stores.items():
+        read = FinalRead.from_json(found)
+        if read.problem or read.unread:
+            output.show(Step("", name, problems=describe(found)))
+    print_cleanup(run, printer)
+    return output
+
+
+def _follow(fleet: LocustFleet, reads: ReadPhase, output: StepOutput, task_timeout_s: float) -> str:
+    """Print the steps until the users have stopped. Returns why Locust had to be killed, or ""."""
+    while not (fleet.finished.wait(POLL_S) or reads.is_ready):
+        output.show_new()
+        is_in_user = output.latest is not None and output.latest.owner
+        output.silence.limit_s = task_timeout_s + (_STOP_WITHIN_S if is_in_user else FIRST_PROGRESS_WITHIN_S)
+        if output.silence.has_expired and not output.is_debugged:
+            fleet.kill()
+            return f"did not return within {output.silence.limit_s:g} s, so Locust was killed"
+    output.show_new()
+    return ""
+
+
+def _print_logs(supervisor: Supervisor, failed: list[Step], printer: Printer) -> None:
+    """Print the end of the targets' logs, if a request failed without the server blaming the client."""
+    requests = [request for step in failed for request in step.requests if request.exchange.error]
+    if are_logs_private():
+        if failed:
+            printer.say("the plan has private_logs, so bodies and logs are shown only with -v")
+    elif any(not each.exchange.status or (each.is_http and each.exchange.status >= "500") for each in requests):
+        for member in (member for target in supervisor.targets for member in target.members):
+            if text := quote_output("\n".join(member.process.last_lines(_LOG_LINES))).strip():
+                printer.result("\n    ".join([f"the log of {member.name} ends with:", *text.split("\n")]))

@@ -1,0 +1,69 @@
+"""A ledger's step in `swarmproof try`: whether its reader finds what the users have written."""
+
+from typing import TYPE_CHECKING, Final
+
+import gevent
+
+from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
+from swarmproof.workloads.ledger.checking.acknowledgements import why_unacknowledged
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory
+from swarmproof.workloads.ledger.readers.proof import Proof
+from swarmproof.workloads.ledger.readers.read_writes import histories_of
+
+if TYPE_CHECKING:
+    from swarmproof.load.rehearsal.journal import Journal
+    from swarmproof.workloads.ledger.readers.reading import FinalRead
+
+_POLL_S: Final = 0.2
+
+
+def rehearse_reads(reads: dict[str, "FinalRead"], proof: Proof, phase: FinalReadPhase, journal: "Journal") -> None:
+    """Read each ledger once. While something is missing, it is read for as long as in a run."""
+    histories = histories_of(phase.run, {read.reader.origin for read in reads.values()})
+    for name, read in reads.items():
+        reader, ledger = read.reader, read.reader.ledger
+        with journal.step(name) as step:
+            read.poll()
+            step.is_muted = True
+            if read.is_behind and ledger.within_s:
+                phase.say(f"ledger {name}: {read.progress()}")
+            while read.is_behind and not read.is_settled:
+                gevent.sleep(_POLL_S)
+                if ledger.lookup is not None and not reader.is_proved:
+                    proof.attempt(reader)
+                    read.follow_proof()
+                read.poll()
+            _report(read, histories[reader.origin], journal)
+
+
+def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> None:
+    """Add the result of a finished read to the journal's current step."""
+    step, writes, snapshot, listener = journal.current, history.writes, read.snapshot, read.reader.listener
+    acknowledged = writes.outcomes.count(ACKNOWLEDGED)
+    summary = f"{acknowledged} of {len(writes.refs)} writes acknowledged"
+    if not read.error and read.reader.ledger.lookup is None:
+        summary += f"; the reader returned {snapshot.rows} {'entry' if snapshot.rows == 1 else 'entries'}"
+        summary += "".join(f", such as {row or None!r}" for row in snapshot.first_rows[:1])
+    elif not read.error and writes.refs:
+        summary += f"; the reader found {len(snapshot.found) + len(snapshot.stored)}"
+    step.note(summary, was_tried=bool(read.required))
+    journal.has_activity |= bool(acknowledged)
+    if problem := read.error or (listener and listener.mistake):
+        step.fail(problem)
+    elif missing := [write for write in read.required if not snapshot.has(write)]:
+        first = missing[0]
+        example = repr(first.ref) + (f" with the id {first.server_id!r}" if first.server_id else "")
+        step.fail(
+            f"the reader did not find {len(missing)} of {len(read.required)} acknowledged writes, such as {example}"
+        )
+        if first.key in snapshot.stored:
+            step.fail(f"lookup= returned {snapshot.stored[first.key]!r}, which is not its ref")
+    elif read.outdated:
+        step.fail(f"the reader does not show {read.outdated[0].key!r} as it was last written or deleted")
+    elif repeated := [key for key, copies in snapshot.found.items() if copies > 1]:
+        step.fail(f"the reader returned {repeated[0]!r} more than once")
+    elif not (acknowledged or read.required or history.steps or journal.has_failure):
+        if writes.refs or not journal.is_partial:
+            step.fail(why_unacknowledged(writes).text)
+    elif acknowledged and not read.required:
+        step.note("no write remains that the reader must find", was_tried=False)

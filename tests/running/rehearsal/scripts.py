@@ -1,0 +1,268 @@
+"""A shop that logs each request to `served`, and locustfiles for it."""
+
+import sys
+from pathlib import Path
+
+SHOP = """
+import json, sys, threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+orders, mails, notes = [{"id": 1, "ref": "old"}], [], {}
+
+class Shop(BaseHTTPRequestHandler):
+    def answer(self, body):
+        if self.path == "/login":
+            return 200, {"t": "k8Zq3vXw71LmPd92"}
+        if self.path == "/checkout":
+            if "quantity" not in body:
+                return 422, {"detail": "field quantity is required", "you": self.headers["Authorization"][7:]}
+            orders.append({"id": len(orders) + 1, "ref": body["ref"]})
+            threading.Timer(0.5, mails.append, [body["ref"]]).start()
+            return 201, orders[-1]
+        if self.path == "/orders":
+            return (200, orders) if self.headers["Authorization"] else (401, {"detail": "who are you?"})
+        if self.path == "/notes":
+            notes[f"/notes/{len(notes) + 1}"] = note = body | {"id": len(notes) + 1}
+            return 201, note
+        if note := notes.get(self.path):
+            notes[self.path] = None if self.command == "DELETE" else note | body
+            return 200, note | body
+        if self.path == "/crash":
+            print("pool exhausted", flush=True)
+            return 500, "oops"
+        return (200, mails) if self.path.startswith(("/ok/", "/mails")) else (404, {"detail": "no such path"})
+
+    def do_GET(self):
+        with open("served", "a") as log:
+            print(self.path.removeprefix("/ok/"), file=log)
+        status, reply = self.answer(json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}"))
+        data = json.dumps(reply).encode()
+        self.send_response(status)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(data)))
+        self.end_headers()
+        self.wfile.write(data)
+
+    do_POST = do_PATCH = do_DELETE = do_GET
+
+    def log_message(self, *_):
+        pass
+
+ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Shop).serve_forever()
+"""
+PLAN = f"""
+[[target]]
+kind = "command"
+name = "shop"
+command = ["{sys.executable}", "server.py", "{{port}}"]
+
+[load]
+locustfile = "script.py"
+users = 50
+workers = 2
+rate = 100
+run_time = "1h"
+
+[[fault]]
+kind = "kill"
+target = "shop"
+at = "0s"
+"""
+HEAD = """
+import time, gevent, swarmproof
+from locust import *
+from locust.exception import StopUser
+from swarmproof import Ledger, invariant
+
+def log_in(client):
+    reply = client.post("/login", json={"password": "hunter2hunter2"})
+    client.headers["Authorization"] = "Bearer " + reply.json()["t"]
+
+def column(name):
+    return lambda client: [row[name] for row in client.get("/orders").json()]
+
+def visit(name, then=lambda self: None):
+    def function(self):
+        self.client.get(f"/ok/{name}")
+        then(self)
+    function.__name__ = name
+    return function
+
+def stop(self):
+    raise StopUser
+"""
+HEALTHY = """
+orders = Ledger("orders", read=column("ref"), login=log_in)
+mails = Ledger("mails", read=lambda client: client.get("/mails").json(), follows=orders, within="1h")
+
+@invariant
+def has_orders(client):
+    assert client.get("/orders").json()
+
+@events.init_command_line_parser.add_listener
+def add_options(parser):
+    parser.add_argument("--colour", default="red")
+
+for event in ("init", "test_start", "test_stop"):
+    getattr(events, event).add_listener(lambda event=event, **_: print(event, file=open("served", "a"), flush=True))
+
+class Shape(LoadTestShape):
+    def tick(self):
+        return 100, 100
+
+class Wizard(SequentialTaskSet):
+    tasks = [visit("first"), visit("second"), visit("third")]
+    on_start, on_stop = visit("enter"), visit("exit")
+
+class Chain(MarkovTaskSet):
+    hub = transitions(["left", "right"])(visit("hub"))
+    left = transition("hub")(visit("left"))
+    right = transition("hub")(visit("right"))
+
+class Menu(TaskSet):
+    tasks = {visit("leave", TaskSet.interrupt): 5, Wizard: 3, Chain: 1}
+
+class Base(HttpUser):
+    abstract = True
+    wait_time = constant(3600)
+
+class Customer(Base):
+    tasks = {Menu: 2, tag("slow")(visit("slow")): 1, visit("think", User.wait): 9}
+    on_stop = visit("bye")
+
+    def on_start(self):
+        log_in(self.client)
+
+    @task(3)
+    def buy(self):
+        with orders.write() as ref:
+            self.client.post("/checkout", json={"ref": ref, "quantity": 1})
+        with self.client.get("/" + self.environment.parsed_options.colour, catch_response=True) as reply:
+            reply.success()
+
+class Unused(Base):
+    weight = 0
+    tasks = [visit("never")]
+
+class Guest(FastHttpUser):
+    tasks = [visit("guest_quits", stop), visit("guest_stays")]
+"""
+MISTAKES = """
+orders = Ledger("orders", read=column("id"), login=log_in)
+Ledger("anonymous", read=column("ref"), follows=orders)
+Ledger("misspelt", read=column("reference"), login=log_in, follows=orders)
+
+@invariant
+def is_empty(client):
+    assert not client.get("/orders").json()
+
+@events.test_stop.add_listener
+def tidy(**_):
+    1 / 0
+
+class Customer(HttpUser):
+    def on_start(self):
+        log_in(self.client)
+
+    @task
+    def buy(self):
+        with orders.write() as ref:
+            self.client.post("/checkout", json={"ref": ref, "quantity": 1})
+
+    @task
+    def forget(self):
+        self.client.post("/checkout", json={"item": 7})
+
+    @task
+    def misread(self):
+        self.client.get("/orders").json()[0]["total"]
+
+    @task
+    def reject(self):
+        with self.client.get("/ok/x", catch_response=True) as reply:
+            reply.failure("not what I wanted")
+
+    @task
+    def other(self):
+        error = OSError("no table")
+        events.request.fire(request_type="sql", name="SELECT", response_time=1, response_length=0, exception=error)
+
+class Checked(swarmproof.FastHttpUser):
+    @task
+    def crash(self):
+        self.client.post("/crash", json={"a": 1})
+
+class Codec:
+    def encode(self, request_id, payload):
+        return payload
+
+    def receive_data(self, data):
+        raise ValueError("bad magic")
+
+class Framed(swarmproof.FramedUser):
+    codec = Codec
+
+    @task
+    def decode(self):
+        self.client.request(b"GET /ok/raw HTTP/1.0\\r\\n\\r\\n")
+
+class Socket(swarmproof.SocketIOUser):
+    @task
+    def shake(self):
+        self.client.emit("hello")
+"""
+ENDLESS = """
+class Stuck(HttpUser):
+    @task
+    def waits(self):
+        time.sleep(3600)
+
+    @task
+    def computes(self):
+        while True:
+            pass
+
+    @task
+    def swallows(self):
+        while True:
+            try:
+                time.sleep(3600)
+            except BaseException:
+                pass
+
+class Late(HttpUser):
+    tasks = [visit("never")]
+
+    def on_start(self):
+        time.sleep(3600)
+"""
+BREAKPOINT = """
+class Customer(HttpUser):
+    @task
+    def look(self):
+        number = 1234
+        breakpoint()
+        self.client.get(f"/ok/{number}")
+"""
+RESOURCE = """
+from swarmproof.workloads.mixed_load.load import MixedLoad, MixedLoadUser
+from swarmproof.workloads.resources.templates import TEXT
+
+api = MixedLoad()
+api.resource("/notes/{id}", create="POST /notes", body={"text": TEXT}, update="PATCH", fields=["text"])
+
+class Writer(MixedLoadUser):
+    api = api
+"""
+PYTEST = """
+def test_first(session):
+    session.get("/ok/first")
+
+def test_second(fastsession):
+    assert fastsession.get("/ok/second").json() == 5
+"""
+
+
+def write_project(folder: Path, script: str) -> None:
+    for name, text in {"server.py": SHOP, "plan.toml": PLAN, "script.py": HEAD + script}.items():
+        (folder / name).write_text(text)

@@ -1,0 +1,149 @@
+"""`swarmproof try`, compared with the requests that the server has logged."""
+
+import os
+import pty
+import re
+import select
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.running.rehearsal import scripts
+from tests.support.leftovers import Command, await_nothing_left, swarmproof
+from tests.support.processes import wait_until
+
+#: For steps that must not be stopped on an overloaded machine.
+PATIENT = ("--task-timeout", "100s")
+
+
+def try_script(folder: Path, script: str, *arguments: str) -> tuple[int, str]:
+    scripts.write_project(folder, script)
+    done = swarmproof("try", "plan.toml", *PATIENT, *arguments, directory=folder, timeout_s=240)
+    output = done.stdout + done.stderr
+    assert not re.search("hunter2|k8Zq3vXw|swarmproof-try-", output), output
+    assert not (folder / "runs").exists()
+    return done.returncode, output
+
+
+def served(folder: Path) -> list[str]:
+    return (folder / "served").read_text().split()
+
+
+def failed(output: str) -> set[str]:
+    return set(output.rpartition("failed: ")[2].splitlines()[0].split(", "))
+
+
+@pytest.mark.further
+def test_each_task_runs_once_in_order(tmp_path):
+    code, output = try_script(tmp_path, scripts.HEALTHY, "--colour", "blue", "--exclude-tags", "slow", "-v")
+    assert code == 0, output
+    assert [path for path in served(tmp_path) if "guest" in path] == ["guest_quits", "guest_stays"]
+    assert " ".join(path for path in served(tmp_path) if "guest" not in path).startswith(
+        "init test_start /login leave enter first second third exit hub left hub right think /checkout /blue bye "
+        "test_stop /login /orders /mails"
+    )
+    assert "Authorization: ***" in output
+
+
+@pytest.mark.further
+def test_each_mistake_is_shown_with_its_cause(tmp_path):
+    code, output = try_script(tmp_path, scripts.MISTAKES)
+    line = (scripts.HEAD + scripts.MISTAKES).partition('{"item": 7}')[0].count("\n") + 1
+    causes = {
+        "forget": ("422", f"script.py:{line}", '{"item": 7}', "field quantity is required"),
+        "misread": ("KeyError: 'total'", '"ref": "old"'),
+        "reject": ("not what I wanted",),
+        "other": ("SELECT", "no table"),
+        "crash": ("500", '{"a": 1}', "oops"),
+        "decode": (b"HTTP/1.0".hex(" "), "bad magic"),
+        "shake": ("GET /socket.io/", "404"),
+        "orders": ("'1'", '"ref": "old"'),
+        "anonymous": ("401", "who are you?"),
+        "misspelt": ("KeyError: 'reference'", '"ref": "old"'),
+        "is_empty": ("assert not",),
+        "tidy": ("ZeroDivisionError",),
+    }
+    assert (code, failed(output)) == (1, set(causes)), output
+    steps = dict(re.findall(r"(?m)^ {0,2}(\w+)(.*(?:\n {5}.*)*)", output))
+    assert not [(name, text) for name, texts in causes.items() for text in texts if text not in steps[name]], output
+    assert "pool exhausted" in output
+
+
+@pytest.mark.extended
+def test_endless_steps_are_stopped_and_named(tmp_path):
+    code, output = try_script(tmp_path, scripts.ENDLESS, "--task-timeout", "1s")
+    assert (code, failed(output)) == (1, {"waits", "computes", "swallows", "on_start"}), output
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("script", "arguments", "code", "paths"),
+    [
+        (scripts.HEALTHY, ["--task", "second"], 0, "init test_start /login enter first second exit bye test_stop"),
+        (scripts.HEALTHY, ["--task", "unknown"], 1, "init test_start test_stop"),
+        (scripts.PYTEST, ["-H", "http://127.0.0.1:{shop.port}"], 1, "first second"),
+        (scripts.RESOURCE, [], 0, "/notes /notes/1 /notes/1"),
+        ("class Idle(User):\n    tasks = [lambda user: None]\nopen('served', 'w')", [], 1, ""),
+    ],
+    ids=["selected", "unknown", "pytest", "resource", "idle"],
+)
+def test_what_runs(tmp_path, script, arguments, code, paths):
+    exit_code, output = try_script(tmp_path, script, *arguments)
+    assert exit_code == code, output
+    assert " ".join(served(tmp_path)).startswith(paths)
+
+
+@pytest.mark.extended
+def test_a_target_that_does_not_start_shows_its_log(tmp_path):
+    scripts.write_project(tmp_path, scripts.HEALTHY)
+    (tmp_path / "server.py").write_text("raise SystemExit('no database')")
+    done = swarmproof("try", "plan.toml", directory=tmp_path)
+    assert (done.returncode, "no database" in done.stderr) == (1, True)
+
+
+@pytest.mark.extended
+def test_the_debugger_works_on_a_terminal_beyond_the_time_limit(tmp_path):
+    scripts.write_project(tmp_path, scripts.BREAKPOINT)
+    ours, theirs = pty.openpty()
+    command, screen = [sys.executable, "-m", "swarmproof", "try", "plan.toml", "--task-timeout", "3s"], bytearray()
+
+    def shows(text: bytes) -> bool:
+        if select.select([ours], [], [], 0)[0]:
+            screen.extend(os.read(ours, 65536))
+        return text in screen
+
+    with subprocess.Popen(command, cwd=tmp_path, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        try:
+            wait_until(lambda: shows(b"(Pdb)"), "the prompt", 120)
+            time.sleep(3.5)
+            os.write(ours, b"number *= 2\np number\n")
+            wait_until(lambda: shows(b"2468"), "the value", 60)
+            os.write(ours, b"continue\n")
+            assert process.wait(60) == 0
+        finally:
+            process.kill()
+            os.close(ours)
+            os.close(theirs)
+    assert served(tmp_path) == ["2468"]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_a_signal_leaves_nothing_behind(tmp_path, monkeypatch, number):
+    scripts.write_project(tmp_path, "class Slow(HttpUser):\n    tasks = [visit('a', lambda _: time.sleep(3600))]")
+    (temporary := tmp_path / "tmp").mkdir()
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    command = Command("try", "plan.toml", *PATIENT, directory=tmp_path)
+    try:
+        wait_until((tmp_path / "served").exists, "the first request", 120)
+        assert any(temporary.iterdir())
+        command.signal(number)
+        assert command.wait(60) != 0
+        await_nothing_left(command.mark)
+    finally:
+        command.close()
+    assert not list(temporary.iterdir())
