@@ -48,7 +48,10 @@ Options = Annotated[
     list[str] | None,
     typer.Option("--option", "-o", metavar="NAME=VALUE", help="Scenario option, such as depth=16; repeatable."),
 ]
-PrivateLogs = Annotated[bool, typer.Option("--private-logs", help="Keep service logs out of all output but nodes/.")]
+PrivateLogs = Annotated[
+    bool,
+    typer.Option("--private-logs", help="Keep service logs and examples of failures out of all output but nodes/."),
+]
 Budget = Annotated[str | None, typer.Option("--for", metavar="TIME", help="The time budget of all runs together.")]
 MaxDisk = Annotated[str | None, typer.Option(metavar="SIZE", help="The disk space of all runs together.")]
 

@@ -35,6 +35,9 @@ class RemoteProtocolError(ProtocolError):
     `str()` is "reason: detail".
     """
 
+    #: The body of the HTTP response that refused a handshake.
+    body = b""
+
     def __init__(self, reason: str, detail: str = "") -> None:
         super().__init__(reason, detail)
         self.reason = reason

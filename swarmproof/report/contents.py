@@ -12,6 +12,7 @@ from typing import Any, Final, TypeVar
 from swarmproof.core.redaction import redact_data
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.verdict import Verdict
+from swarmproof.records.examples.stored import Example, read_examples
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.measurements.breakers import Breakers, read_breakers
 from swarmproof.records.measurements.evidence import UNREPORTED
@@ -85,6 +86,7 @@ class Contents:
     warnings: list[str] = field(default_factory=list, init=False)
     #: All response times, if `latency` leaves out a warm-up.
     with_warm_up: LatencyStore | None = field(default=None, init=False)
+    failure_examples: list[Example] = field(default_factory=list, init=False)
     #: Kept by `topics.clients`, because it takes passes over all latencies and every output asks for it.
     response_times: str | None = field(default=None, init=False)
 
@@ -143,7 +145,7 @@ class Contents:
     @property
     def failures(self) -> list[Failure]:
         """What failed, and why, the most frequent reason first."""
-        return failures_of(self.load)
+        return failures_of(self.load, self.failure_examples)
 
     @property
     def request_names(self) -> set[str]:
@@ -199,6 +201,7 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
     check_run_formats(run)
     run, info = open_salvaged(run)
     contents = Contents(run, damage=run.damage)
+    contents.failure_examples = read_examples(run)
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     if verdict is None:
         missing = f"the run has not been judged yet; run `swarmproof check {run.path}`"

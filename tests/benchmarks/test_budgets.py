@@ -14,6 +14,7 @@ RUNS = {
     "against": (". --only=^event --rounds=1 --seconds=1", r"event streams \| \d"),
     "descriptions": ("", r"\| [1-9]\d* \| [\d.]+ \|\n"),
     "envelope_and_f00d": ("--short --only=pipelined", BOUND),
+    "failures": ("--rounds=2", r"with an id \| \d"),
     "master": ("--workers=3 --seconds=1", r"heard +([1-9]\d*) / \1\n"),
     "websocket": ("--short --only=idle", BOUND),
 }

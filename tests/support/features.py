@@ -124,6 +124,9 @@ FEATURES = {
     "thresholds, script metrics": both(
         "load/fleet/recording/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
     ),
+    "examples of failures": both(
+        "records/examples/test_runs.py::test_each_reason_of_each_client_has_examples_and_no_success_has"
+    ),
     # Checks
     "ledger": (
         "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",

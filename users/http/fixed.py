@@ -144,8 +144,9 @@ class FixedClient(Client):
         if head.encoding and shot.expect is not None:
             try:
                 body = decode(body, head.encoding, self.terms.most_body_bytes)
-            except RequestFailure as failure:
-                return failure
+            except RequestFailure as undecodable:
+                undecodable.received = b""  # secrets in compressed data could not be hidden
+                return undecodable
         response = _FixedResponse.of(shot.template, head, body, 0, 0)
         failure = judge(shot.recording, shot.key.partition(" ")[2], response, trip, shot.expect)
         if failure is not None:

@@ -125,12 +125,14 @@ class HttpRecording(Recording):
         first_byte_ns: int = 0,
         *,
         is_answered: bool = False,
+        response: Any = None,
     ) -> None:
         """A request that an exception in its task ended: its check has failed, or its user is stopped."""
         if first_byte_ns:  # otherwise it was stopped before it was sent
             add_time(self._first_byte_metric(name), first_byte_ns)
         call = Call()
         intended_ns, call.call_ns, call.return_ns = times
+        call.reply = response
         self.interrupted(name, intended_ns, call, error, is_answered=is_answered)
 
     @property

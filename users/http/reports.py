@@ -121,11 +121,11 @@ class RequestReport:
             if was_success:
                 recording.fail_afterwards(name, return_ns, failure)
 
-    def raised(self, error: BaseException, first_byte_ns: int = 0) -> None:
+    def raised(self, error: BaseException, first_byte_ns: int = 0, response: Any = None) -> None:
         """The block ended by an exception."""
         recording, self._recording = self._recording, None
         if recording is not None:
-            recording.raised(self._name, self._times, error, first_byte_ns, is_answered=True)
+            recording.raised(self._name, self._times, error, first_byte_ns, is_answered=True, response=response)
 
 
 class CaughtResponse:
@@ -186,7 +186,7 @@ class CaughtResponse:
         if is_open or (isinstance(value, StopUser) and self.error is not None):
             report.send(self, self.error)
         else:
-            report.raised(value, self.first_byte_ns)
+            report.raised(value, self.first_byte_ns, self)
         return False
 
     def withdraw_success(self) -> None:

@@ -9,6 +9,7 @@ import html
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import fields, is_dataclass
 from functools import cached_property
 from itertools import islice
 from typing import Any, Final
@@ -141,6 +142,8 @@ def _in_data(data: Any) -> Iterator[str]:
         if isinstance(value, Mapping):
             is_login = is_secret(name, "any value")
             inner = ((name if is_login else str(key), item) for key, item in value.items())
+        elif is_dataclass(value):
+            inner = ((field.name, getattr(value, field.name, None)) for field in fields(value))
         elif isinstance(value, list | tuple):
             inner = ((name, item) for item in value)
         elif isinstance(value, str | bytes | bytearray | int):

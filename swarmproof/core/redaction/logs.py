@@ -10,7 +10,7 @@ from typing import BinaryIO, Final
 from swarmproof.core.redaction.known import find_all
 from swarmproof.core.redaction.names import is_distinctive, is_secret, may_be_secret
 from swarmproof.core.redaction.patterns import Span, hide
-from swarmproof.core.redaction.shared_logins import read_logins
+from swarmproof.core.redaction.shared_logins import read_logins, secrets_in_logs
 
 #: So much is read on each side of an excerpt, to recognize a secret that its edge cuts. A private key fits.
 MARGIN_BYTES: Final = 8 * 1024
@@ -67,7 +67,7 @@ def _redact_part(before: str, part: str, after: str) -> str:
     read_logins()
     text = before + part + after
     low, high = accumulate((len(before), len(part)))
-    secrets = [*find_all(text), *_find_arguments(text)]
+    secrets = [*find_all(text), *_find_arguments(text), *secrets_in_logs.find(text)]
     secrets += [key.span() for key in _KEY_LINE.finditer(text)]
     lines = [line for start, end in secrets for line in _LINE.finditer(text, max(low, start), min(high, end))]
     return hide(part, [(line.start() - low, line.end() - low) for line in lines])

@@ -74,10 +74,10 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
             data = sock.recv(_HANDSHAKE_RECV_BYTES)
             if not data:
                 session.receive_eof()
-                raise _handshake_failure(session.error)
+                raise _handshake_failure(session.error, opening)
             replies += session.receive_data(tls.receive(data) if tls is not None else data)
             if session.error is not None:
-                raise _handshake_failure(session.error)
+                raise _handshake_failure(session.error, opening)
             if session.finished and not session.ready:
                 raise SessionRefused(f"opening handshake failed: {session.finished}")
             if len(replies) > _MAX_EARLY_MESSAGES and not session.ready:
@@ -89,9 +89,12 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
         raise ConnectFailed(f"opening handshake failed: {loss(error)}") from None
 
 
-def _handshake_failure(error: RemoteProtocolError | None) -> ConnectFailed:
+def _handshake_failure(error: RemoteProtocolError | None, opening: bytes) -> ConnectFailed:
     kind = SessionRefused if isinstance(error, AccessDenied) else ConnectFailed
-    return kind(f"opening handshake failed: {CLOSED_BY_SERVER if error is None else _told(error)}")
+    failure = kind(f"opening handshake failed: {CLOSED_BY_SERVER if error is None else _told(error)}")
+    if error is not None and error.body:
+        failure.received, failure.sent_head = error.body, opening.decode("latin-1")
+    return failure
 
 
 def _told(error: RemoteProtocolError) -> str:

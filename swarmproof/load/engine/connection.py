@@ -370,6 +370,8 @@ class EngineConnection(BaseConnection):
                 self.succeeded(request, return_ns)
                 freed += 1
             else:
+                if failure.received is None:
+                    failure.sent, failure.received, failure.request_id = request.what, reply, request.request_id
                 self.slots.fail(request, failure, return_ns)
         if freed:
             self.slots.free(freed, now_ns)

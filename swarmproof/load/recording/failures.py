@@ -22,28 +22,19 @@ from typing import Any, Final
 
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Refusal
+from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.measurements import violations
 
 #: Bounds the work of redacting a server's message.
 _MAX_MESSAGE_CHARS: Final = 1_000
 
 
-class RequestFailure(Exception):
+class RequestFailure(DescribedFailure):
     """A request that did not succeed. `str()` is stable text of low cardinality."""
-
-    #: The request's payload, its reply and its id, where the client knows them. `exchanges` makes an example of them.
-    sent: Any = None
-    received: Any = None
-    request_id: Any = None
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
         self.text = text
-
-    @property
-    def sent_headers(self) -> list[tuple[str, str]]:
-        """The request's metadata, in a protocol that has some."""
-        return []
 
     def __repr__(self) -> str:
         return self.text
@@ -134,6 +125,14 @@ class ServerError(ServerRefused):
         super().__init__(
             servers_words(f"{kind}: {self.message}"[:_MAX_MESSAGE_CHARS], short) if self.message else short
         )
+
+    @property
+    def error_payload(self) -> Any:
+        """The message, with `data` if that says more."""
+        data = self.data
+        if data is None or data == self.message:
+            return self.message
+        return data if isinstance(data, dict) and "message" in data else {"message": self.message, "data": data}
 
     @classmethod
     def of(cls, reply: ErrorReply) -> "ServerError":

@@ -294,7 +294,9 @@ class Recording:
             self.cancelled(name, intended_ns, call_ns=call_ns)
         else:
             return_ns = call.return_ns or monotonic_ns()
-            self.failed(name, intended_ns, call_ns, return_ns, UserCodeRaised(error, is_told=True))
+            failure = UserCodeRaised(error, is_told=True)
+            failure.received = call.reply if is_answered else None
+            self.failed(name, intended_ns, call_ns, return_ns, failure)
 
     @staticmethod
     def _note_failure(failure: Exception) -> None:

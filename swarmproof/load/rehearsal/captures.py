@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.logs import MARGIN_BYTES
-from swarmproof.load.recording.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.fleet.recording.exchanges import DETAILED_CHARS, RawExchange
 from swarmproof.records.examples.exchange import as_hex, decoded, is_binary, safe_text
 from swarmproof.records.examples.steps import Request
 

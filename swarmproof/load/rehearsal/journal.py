@@ -14,9 +14,9 @@ from typing import Any, Final
 from gevent import get_hub, getcurrent
 
 from swarmproof.core.redaction.credentials import Credentials
+from swarmproof.load.fleet.recording.exchanges import RawExchange
 from swarmproof.load.fleet.recording.observers import is_observing
 from swarmproof.load.fleet.recording.script_exceptions import is_users, place_of
-from swarmproof.load.recording.exchanges import RawExchange
 from swarmproof.load.rehearsal.captures import Capture, Traffic
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import Began, Step, write_entry

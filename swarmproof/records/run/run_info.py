@@ -63,6 +63,7 @@ class StoredPlan(JsonRecord):
 
     title: str | None = None
     claims: str | None = NULL
+    private_logs: bool = False
     target: Sequence[PlannedTarget] = ()
     load: PlannedLoad = PlannedLoad()
     fault: Sequence[Mapping[str, Any]] = ()

@@ -60,6 +60,7 @@ FAULT_LOGS_FORMAT: Final = Format(1, "fault-logs/*.json")
 WRITERS_FORMAT: Final = Format(1, "writers/*.jsonl")
 OBSERVATIONS_FORMAT: Final = Format(1, "observations.jsonl")
 EXAMPLES_FORMAT: Final = Format(1, "examples.jsonl")
+EXAMPLE_LOGS_FORMAT: Final = Format(1, "example-logs.jsonl")
 FILE_LIST_FORMAT: Final = Format(1, "records.json")
 #: In a ledger's `declare` event, so that an export keeps it. Version 2 added values, and 3 typed attempts.
 LEDGER_FORMAT: Final = Format(3)

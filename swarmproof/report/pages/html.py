@@ -7,6 +7,7 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine
@@ -27,6 +28,7 @@ from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
+from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.ledgers import ledger_section
 from swarmproof.report.topics.load_account import account_tables, user_series
@@ -91,6 +93,9 @@ def render_html(contents: Contents) -> str:
         metric_columns=metric_columns,
         metric_rows=metric_rows,
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
+        examples=examples_view(
+            contents.run, contents.failure_examples, read_example_logs(contents.run), contents.start_ns or 0
+        ),
         violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],
         command=reproduction(contents),

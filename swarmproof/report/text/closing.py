@@ -12,6 +12,7 @@ from swarmproof.report.summary import Summary
 from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, generator_texts
 from swarmproof.report.text.names import with_short_names
 from swarmproof.report.topics.clients import clients_text
+from swarmproof.report.topics.failures import cut
 from swarmproof.report.topics.load_account import load_summary
 from swarmproof.report.topics.remarks import Remark, remarks_of
 
@@ -72,8 +73,11 @@ def _fitting(remarks: Sequence[Remark], room: int) -> list[Remark]:
         return list(remarks)
     shown, omitted = list[Remark](), Counter[str]()
     for remark in remarks:
-        if len(_remark_lines([*shown, remark])) < room:
-            shown.append(remark)
+        forms = [remark]
+        if remark.label == "failed":  # a long reply must not displace the line that quotes it
+            forms += (remark._replace(text=cut(remark.text, chars)) for chars in (_LIST_CHARS, WIDTH - LABEL_WIDTH))
+        if form := next((form for form in forms if len(_remark_lines([*shown, form])) < room), None):
+            shown.append(form)
         else:
             omitted[_NOUNS.get(remark.label, "remark")] += 1
     return [

@@ -5,11 +5,14 @@ Numbers with many values (ids, times) are folded into `#`; those with few (statu
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from heapq import nlargest
 from typing import Any, Final
 
+from swarmproof.records.examples.exchange import LINE_CHARS
+from swarmproof.records.examples.selection import Words, words_of
+from swarmproof.records.examples.stored import Example
 from swarmproof.records.run.load_info import LoadInfo, RequestError
 from swarmproof.report.text.terminal import printable
 
@@ -30,6 +33,10 @@ _NUMBER: Final = re.compile(
     r"([0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}|0x[0-9A-Fa-f]+|[0-9A-Fa-f]{8,}|\d+(?:\.\d+)?)"
 )
 _ANY_NUMBER: Final = "#"
+_QUOTED_REPLIES: Final = 2
+_PUNCTUATION: Final = re.compile(r"\\t|\\r|\W")
+#: The members of an RPC error that its text already has.
+_ERROR_MEMBER: Final = re.compile(r'"code": -?\d+, "message":|"message":')
 #: Locust keeps only an error's text, in which HTTP libraries repeat the request. `requests` ends with its name.
 _FOR_URL: Final = re.compile(r""" for url: .*?(?=(?:['"]\))?$)""")
 _URL_PATH: Final = re.compile(r"""(://[^\s/'"]+|with url: )/[^\s'"]*""")
@@ -42,19 +49,57 @@ class Failure:
     operation: str
     text: str
     count: int
+    #: What the server replied in the examples of this failure.
+    replies: tuple[str, ...] = ()
 
 
-def failures_of(load: dict[str, Any]) -> list[Failure]:
+def failures_of(load: dict[str, Any], examples: Sequence[Example] = ()) -> list[Failure]:
     """Of run.json's `load`, one for each reason, the most frequent first. What cannot be read is left out."""
     info = LoadInfo.from_json(load)
-    rows = [(_joined(" ", one.type, one.operation), one.error, one.count) for one in info.errors] + [
-        (_joined(", ", one.task, one.line), _joined(": ", one.exception, one.message), one.count)
+    raised = (
+        Failure(_joined(", ", one.task, one.line), _joined(": ", one.exception, one.message), one.count)
         for one in info.user_errors
-    ]
-    return folded(Failure(where, text, count) for where, text, count in rows if count is not None)
+        if one.count is not None
+    )
+    return folded([*_with_replies(info.errors, [error.error for error in info.errors], examples), *raised])
 
 
-def failures_by_cause(errors: Sequence[RequestError]) -> dict[str, list[Failure]]:
+def _with_replies(
+    errors: Sequence[RequestError], texts: Sequence[str], examples: Sequence[Example]
+) -> Iterator[Failure]:
+    """Yield a failure for each row of Locust's table, with the text to show and the replies of its examples."""
+    replies = defaultdict[tuple[str, str], list[str]](list)
+    for example in examples:
+        replies[_row_key(example.operation, example.exchange.error)].append(example.exchange.reason)
+    for error, text in zip(errors, texts, strict=True):
+        operation = _joined(" ", error.type, error.operation)
+        if error.count is not None:
+            yield Failure(operation, text, error.count, tuple(replies[_row_key(operation, error.error)]))
+
+
+def _row_key(operation: str, error: str) -> tuple[str, str]:
+    """A worker reports an error's text in quotes and with escapes, and an example has only its start."""
+    return printable(operation)[:MOST_CHARS], _PUNCTUATION.sub("", printable(error[:LINE_CHARS]))[: MOST_CHARS // 2]
+
+
+def with_replies(text: str, replies: Iterable[str]) -> str:
+    """Return an error's text, cut, and then the different replies that say more than it does."""
+    stated, distinct, variants = set(words_of(text)), dict[Words, str](), set[Words]()
+    for reply in replies:
+        unstated = set(words_of(_ERROR_MEMBER.sub("", reply))) - stated
+        if "N" in stated:  # the errors of our clients have it in place of each number
+            unstated = set(filter(str.isalpha, unstated))
+        if unstated:
+            distinct.setdefault(words_of(reply, 0), reply)
+            variants.add(words_of(reply))
+    if not (quoted := list(distinct.values())[:_QUOTED_REPLIES]):
+        return cut(text)
+    more = ", or others" if len(variants) > len(quoted) else ""
+    quotes = " or ".join(cut(reply, MOST_CHARS // len(quoted)) for reply in quoted)
+    return f"{cut(text)}, reply: {quotes}{more}"
+
+
+def failures_by_cause(errors: Sequence[RequestError], examples: Sequence[Example] = ()) -> dict[str, list[Failure]]:
     """Group failed requests whose errors differ only in the request's name or URL."""
     trimmed = [(error.operation, _FOR_URL.sub("", error.error)) for error in errors]
     name_counts = Counter(text for _, text in set(trimmed))
@@ -68,11 +113,7 @@ def failures_by_cause(errors: Sequence[RequestError]) -> dict[str, list[Failure]
         general.append(cause)
     shown = [cause if len(texts[cause]) > 1 else min(texts[cause]) for cause in general]
     groups = defaultdict[str, list[Failure]](list)
-    for failure in folded(
-        Failure(_joined(" ", error.type, error.operation), cause, error.count)
-        for error, cause in zip(errors, shown, strict=True)
-        if error.count is not None
-    ):
+    for failure in folded(_with_replies(errors, shown, examples)):
         groups[failure.text].append(failure)
     return groups
 
@@ -114,20 +155,26 @@ def folded(failures: Iterable[Failure]) -> list[Failure]:
         parts = _NUMBER.split(failure.text[: MOST_CHARS + 1])  # what nobody is shown makes no difference
         alike[failure.operation, *parts[::2]].append((failure, parts))
     counts: dict[tuple[str, str], int] = defaultdict(int)
+    replies: dict[tuple[str, str], tuple[str, ...]] = defaultdict(tuple)
     for group in alike.values():
         numbers = [set(column) for column in zip(*(parts[1::2] for _, parts in group), strict=True)]
         for failure, parts in group:
             for place, values in enumerate(numbers):
                 if len(values) > _FEW_NUMBERS:
                     parts[2 * place + 1] = _ANY_NUMBER
-            counts[failure.operation, "".join(parts)] += failure.count
-    found = [Failure(operation, text, count) for (operation, text), count in counts.items()]
+            key = failure.operation, "".join(parts)
+            counts[key] += failure.count
+            replies[key] = tuple(dict.fromkeys(replies[key] + failure.replies))
+    found = [Failure(*key, count, replies[key]) for key, count in counts.items()]
     return sorted(found, key=lambda failure: (-failure.count, failure.operation, failure.text))
 
 
 def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
     """Count, operation and reason for people to read: cut, and a last row for all that are not shown."""
-    rows = [(failure.count, failure.operation, cut(failure.text)) for failure in failures[:MOST_ROWS]]
+    rows = [
+        (failure.count, failure.operation, with_replies(failure.text, failure.replies))
+        for failure in failures[:MOST_ROWS]
+    ]
     if others := failures[MOST_ROWS:]:
         rows.append((sum(failure.count for failure in others), "", f"{len(others)} more rows: see run.json"))
     return rows

@@ -14,7 +14,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
-from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of
+from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of, with_replies
 from swarmproof.report.topics.generator import busy_seconds_text
 
 #: A generator that was overloaded in a smaller share of the seconds, as at the start, is left to the details.
@@ -40,7 +40,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "exit": [result.exit_note],
         "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
-        "failed": [] if are_failures_stated else _failed_requests(load, 2 if problems or has_other_failures else 1),
+        "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
@@ -89,16 +89,17 @@ def _example(contents: Contents, problems: Sequence[Finding]) -> str:
     return ""
 
 
-def _failed_requests(load: LoadInfo, shown: int) -> list[str]:
+def _failed_requests(contents: Contents, shown: int) -> list[str]:
     """The most frequent reasons. The first is usually the fault itself, so a run that failed needs the second too."""
-    by_reason = failures_by_cause(load.errors)
+    by_reason = failures_by_cause(contents.info.load.errors, contents.failure_examples)
     totals = {reason: sum(failure.count for failure in failures) for reason, failures in by_reason.items()}
     if not totals:
         return []
     texts = []
     for reason in sorted(totals, key=totals.__getitem__, reverse=True)[:shown]:
         names = name_some([failure.operation for failure in by_reason[reason]], 2)
-        texts.append(f"{count(totals.pop(reason))} × {names}: {cut(reason)}")
+        replies = (reply for failure in by_reason[reason] for reply in failure.replies)
+        texts.append(f"{count(totals.pop(reason))} × {names}: {with_replies(reason, replies)}")
     texts[-1] += _others(sum(totals.values()))
     return texts
 

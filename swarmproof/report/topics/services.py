@@ -57,9 +57,13 @@ def fault_logs(run: RunDirectory, fault: FaultRecord, start_ns: int) -> list[dic
 
 def _text(lines: list[LogLine], start_ns: int) -> str:
     texts = redact_lines("\n".join(line.text for line in lines)).split("\n")  # earlier releases hid less
+    return log_text([LogLine(line.at_ns, text) for line, text in zip(lines, texts, strict=False)], start_ns)
+
+
+def log_text(lines: list[LogLine], start_ns: int) -> str:
+    """Return redacted lines as one text, each with its time in the run."""
     return "\n".join(
-        f"{'…':>8}  {text}" if at_ns is None else f"{(at_ns - start_ns) / 1e9:6.1f} s  {text}"
-        for (at_ns, _), text in zip(lines, texts, strict=False)
+        f"{'…':>8}  {text}" if at_ns is None else f"{(at_ns - start_ns) / 1e9:6.1f} s  {text}" for at_ns, text in lines
     )
 
 

@@ -81,7 +81,7 @@ class Plan(BaseModel):
     forward_ports: list[Port] = Field([], max_length=256)
     """TCP ports on this machine's 127.0.0.1 that a run in namespaces must reach, besides those in the plan's URLs."""
     private_logs: bool = False
-    """[Keep service logs](secrets.md#private-logs) out of all output but `nodes/`."""
+    """[Keep service logs](secrets.md#private-logs) and examples of failures out of all output but `nodes/`."""
     target: list[TargetTable] = []
     """The services to start, as `[[target]]` tables."""
     load: LoadTable

@@ -2,6 +2,7 @@
 
 from array import array
 from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
 from itertools import accumulate
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -17,6 +18,9 @@ MAX_MARKS: Final = 20_000
 EDGE_LINES: Final = 25
 EDGE_BYTES: Final = 8 * 1024
 MAX_LINE_CHARS: Final = 400
+#: Of a busy log, so many lines are taken on each side of a moment, and so many bytes are searched for a request's id.
+NEAR_LINES: Final = 20
+SEARCHED_BYTES: Final = 1 << 20
 
 
 class LogIndex:
@@ -50,6 +54,32 @@ class LogIndex:
                 return self._lines(log, from_ns, to_ns)
         except OSError as error:
             return [LogLine(None, f"the log cannot be read: {error.strerror}")]
+
+    def lines_near(self, at_ns: int, from_ns: int, to_ns: int, ids: Sequence[str] = ()) -> list[LogLine]:
+        """The lines of a period, redacted. Of too many, those around the first of `ids`, or else around `at_ns`."""
+        try:
+            with self.path.open("rb") as log:
+                start, end = self._offset_at(log, from_ns), self._offset_at(log, to_ns)
+                middle = min(max(start, self._estimated_size(at_ns)), end)
+                first = log.seek(max(start, middle - SEARCHED_BYTES))
+                searched = log.read(max(0, min(self.size_bytes, middle + SEARCHED_BYTES) - first))
+                places = (searched.find(value.encode()) for value in ids)
+                middle = next((first + place for place in places if place >= 0), middle)
+                end = self.size_bytes if middle > end else end  # the id was logged late
+                start, lines = _whole_lines(log, max(start, middle - EDGE_BYTES), min(end, middle + EDGE_BYTES))
+                starts = list(accumulate(map(len, lines), initial=start))
+                skipped = max(0, min(bisect_left(starts, middle), len(lines) - NEAR_LINES) - NEAR_LINES)
+                return self._decoded(log, starts[skipped], lines[skipped : skipped + 2 * NEAR_LINES])
+        except OSError:
+            return []
+
+    def _estimated_size(self, at_ns: int) -> int:
+        """Assumes that the log grew steadily between two marks."""
+        place = bisect_right(self._times_ns, at_ns)
+        if not 0 < place < len(self._sizes):
+            return self.size_bytes if place else 0
+        (before_ns, after_ns), (low, high) = self._times_ns[place - 1 : place + 1], self._sizes[place - 1 : place + 1]
+        return low + (high - low) * (at_ns - before_ns) // (after_ns - before_ns)
 
     def _lines(self, log: BinaryIO, from_ns: int | None, to_ns: int) -> list[LogLine]:
         start = 0 if from_ns is None else self._offset_at(log, from_ns)

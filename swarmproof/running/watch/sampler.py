@@ -1,16 +1,19 @@
-"""Records each service's resource usage, and its log lines around each fault, from a thread of the supervisor."""
+"""Records each service's resource usage, and its log lines around faults and failures, in a supervisor thread."""
 
 import threading
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final
 
 from swarmproof.core.redaction.logs import WITHHELD, are_logs_private
+from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL
 from swarmproof.records.run.fault_logs import FAULT_LOGS, Excerpt, LogLine, write_excerpts
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import RESOURCES_JSONL, Reading, Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.watch.example_logs import ExampleLogWriter
 from swarmproof.running.watch.log_index import LogIndex
 from swarmproof.targets.runtime.node import Node
 
@@ -117,7 +120,7 @@ class Sampler:
         held: deque[Sample] = deque(maxlen=HELD_SAMPLES)
         faults: dict[int, FaultRecord] = {}
         idle_ns, excerpts_due, is_last = sample.to_ns, 0.0, False
-        stopping = self._stopping
+        stopping, examples = self._stopping, ExampleLogWriter(run)
         while not is_last:
             is_last = stopping.wait(TICK_S)
             for service in self._services.values():
@@ -134,6 +137,9 @@ class Sampler:
                 began = time.thread_time()
                 self._write(FAULT_LOGS, lambda: self._write_excerpts(run, faults))
                 excerpts_due = time.monotonic() + max(SAMPLE_S, (time.thread_time() - began) / EXCERPT_CPU_SHARE)
+            if not are_logs_private():
+                logs = {name: service.log for name, service in self._services.items()}
+                self._write(EXAMPLE_LOGS_JSONL, partial(examples.write, logs, is_last=is_last))
 
     def _write_excerpts(self, run: RunDirectory, faults: dict[int, FaultRecord]) -> None:
         """`faults`: those whose excerpts can still change."""

@@ -4,6 +4,7 @@ import sys
 from typing import Any, TextIO
 
 from swarmproof.core.details import wants_details
+from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.violations import read_violations
@@ -38,6 +39,7 @@ def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[s
     from swarmproof.report.text.closing import load_test_lines
 
     contents = Contents(run, read_run_info(run).to_json(), latency=store, violations=read_violations(run)[0])
+    contents.failure_examples = read_examples(run)
     contents.warnings = list(store.metrics.notes())
     return [text for _, text in load_test_lines(contents, records)]
 
@@ -45,7 +47,7 @@ def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[s
 def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
     load = read_run_info(run).load
     lines = [labelled("note", text) for text in store.metrics.notes()]
-    lines += [text for _, text in failed_lines(failures_of(load.to_json()))]
+    lines += [text for _, text in failed_lines(failures_of(load.to_json(), read_examples(run)))]
     lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
     lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
     return [*lines, labelled("records", records)]

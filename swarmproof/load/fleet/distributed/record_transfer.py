@@ -61,7 +61,7 @@ class Shipper:
 
     def add(self, delta: Delta) -> None:
         """Queue a delta for the next report. Above `MAX_UNSHIPPED_DELTAS`, the oldest are dropped."""
-        if delta["operations"] or "evidence" in delta or "metrics" in delta or "listeners" in delta:
+        if delta["operations"] or delta.keys() & {"evidence", "metrics", "listeners", "examples"}:
             self._deltas.append(delta)
             del self._deltas[:-MAX_UNSHIPPED_DELTAS]
 

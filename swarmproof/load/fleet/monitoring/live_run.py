@@ -14,6 +14,8 @@ from swarmproof.load.fleet.monitoring.run_files import RunFiles, T  # noqa: F401
 from swarmproof.load.fleet.recording.load_info import user_errors
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.own_options import own_option
+from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL
+from swarmproof.records.examples.stored import EXAMPLES_JSONL, PRIVATE_EXAMPLES, Example, ExampleReader
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.faults import FaultRecord, read_faults
@@ -95,6 +97,7 @@ class Live:
         self._files = RunFiles()
         self._summaries = RunFiles()
         self._resources: tuple[Path, ResourceReader] | None = None
+        self._examples: ExampleReader | None = None
 
     # -- which run ---------------------------------------------------------------------------------------------
 
@@ -196,7 +199,21 @@ class Live:
         """Return the failures so far with their reasons, the most frequent first."""
         errors = errors_of(self._extension.environment.runner)
         raised = [UserError.from_json(one) for one in user_errors(self.store.evidence)]
-        return failures_of(LoadInfo(errors=[*map(RequestError.from_json, errors)], user_errors=raised).to_json())
+        load = LoadInfo(errors=[*map(RequestError.from_json, errors)], user_errors=raised)
+        return failures_of(load.to_json(), self.examples())
+
+    def examples(self) -> list[Example]:
+        """Return the examples of failures so far."""
+        if self.run is None:
+            return []
+        if self._examples is None or self._examples.path.parent != self.run.path:
+            self._examples = ExampleReader(self.run)
+        return self._examples.read()
+
+    def examples_bytes(self) -> int:
+        """Return the size of their files, which shows the page when to fetch them again."""
+        paths = map(self.run.file, (EXAMPLES_JSONL, EXAMPLE_LOGS_JSONL, PRIVATE_EXAMPLES)) if self.run else ()
+        return sum(path.stat().st_size for path in paths if path.exists())
 
     def known_until_s(self, now_ns: int) -> int:
         """Return the first monotonic second whose figures may still be incomplete.
@@ -275,6 +292,7 @@ class Live:
     def _summarize(self, run: RunDirectory) -> summary.Summary:
         """Use the histograms in memory: reading those of a long run again would block this process."""
         contents = Contents(run, self.facts(), self.verdict(), faults=self.faults(), latency=self.store.measured())
+        contents.failure_examples = self.examples()
         contents.violations = dict(self.violations()[0])
         return summary.summary_of(contents)
 

@@ -48,6 +48,7 @@ from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.run_time import RunTimer
 from swarmproof.load.own_options import own_name, own_option
 from swarmproof.records.clock import clock_name, read_clock
+from swarmproof.records.examples.writer import ExampleWriter
 from swarmproof.records.exports import missing_exports_warning, write_tables
 from swarmproof.records.measurements.latency import Delta, LatencyStore
 from swarmproof.records.measurements.offered import Offered
@@ -104,6 +105,7 @@ class Commander(RunExtension):
         self.chosen_exit_code = 0  # by the locustfile: how it says that its own test has failed
         self._watch = Watch({})
         self._progress: ProgressWriter | None = None
+        self._examples: ExampleWriter | None = None
         self._results = Results()
         self._unexported: RunDirectory | None = None  # the run whose failed export has been reported
         self._conclusion = Conclusion(environment)
@@ -213,6 +215,7 @@ class Commander(RunExtension):
         described |= LoadInfo(rate_counts=scope.counts, unscheduled_classes=scope.unscheduled).without_empty().to_json()
         update_run_info(self.run, RunInfo(load=LoadInfo.from_json(described), lists_records=True))
         self._progress = ProgressWriter(self.run)
+        self._examples = ExampleWriter(self.run)
         if self.loading:
             self.loading.start(self.run.path, f"standalone-{os.getpid()}")
             return True
@@ -275,6 +278,8 @@ class Commander(RunExtension):
             self._abort_if_missed()
 
     def _add(self, delta: Delta) -> None:
+        if "examples" in delta and self._examples:
+            self._examples.add(delta.pop("examples"), delta["clock"])
         self.store.add(delta)
 
     def _abort_if_missed(self) -> None:

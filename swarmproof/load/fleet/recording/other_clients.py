@@ -19,6 +19,7 @@ from requests import Response
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.blocked_users import note_activity
+from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
@@ -78,6 +79,7 @@ class OthersRequests:
     ) -> None:
         if exception:
             mark_failure_reported(exception)
+            failure_examples.add(request_type, name, exception, response, response_time)
         if isinstance(start_time, Recorded):
             return
         took_ns = _ns(response_time, NS_PER_MS)
@@ -143,7 +145,10 @@ class LoggedRequests:
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
         self._log_error(method, row_name, renamed_error(error, name, row_name))
-        if not _recording_caller(sys._getframe(1)):
+        caller = _recording_caller(sys._getframe(1))
+        if caller in {"", "fail_afterwards"}:  # these fire no event
+            failure_examples.add(method, name, error)
+        if not caller:
             self._schedule()
             self._errors[f"{method} {row_name}", life_of(getcurrent())] += 1
             mark_failure_reported(error)

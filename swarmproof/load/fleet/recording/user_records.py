@@ -7,6 +7,7 @@ from typing import Any
 
 from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
 from swarmproof.load.fleet.recording.destinations import Destinations
+from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.generator_health import HealthProbe
 from swarmproof.load.fleet.recording.littles_law import LittlesLaw, lanes_of
 from swarmproof.load.fleet.recording.measured_period import MeasuredPeriod
@@ -42,6 +43,7 @@ class Loading:
         """Start recording into the run directory `directory`, in files named after `process`."""
         self._stopping_ns = 0
         recorder.start(directory, process)
+        failure_examples.start()
         self._census.start()
         if own_option(self._environment.parsed_options, "busy_poll", False):
             self.busy_poll.start()
@@ -67,7 +69,7 @@ class Loading:
         yield
         self._destinations.report(recorder.evidence)
         self._census.report()
-        self._written.append(recorder.flush())
+        self._write()
         yield
         self._add_up()
         yield
@@ -78,13 +80,19 @@ class Loading:
     def flush(self) -> None:
         """Write the records so far and pass them to the sink, without yielding."""
         if recorder.run:
-            self._written.append(recorder.flush())
+            self._write()
             self._add_up()
 
     def stop(self) -> None:
         self._destinations.stop()
         self.probe.stop()
         recorder.stop()
+
+    def _write(self) -> None:
+        delta = recorder.flush()
+        if examples := failure_examples.take():  # they are in no file of this process, since they may be private
+            delta["examples"] = examples
+        self._written.append(delta)
 
     def _add_up(self) -> None:
         written, self._written = self._written, []

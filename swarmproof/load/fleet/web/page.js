@@ -99,6 +99,7 @@ function show() {
   draw();
   tables();
   showServices();
+  showExamples();
   targets();
 }
 

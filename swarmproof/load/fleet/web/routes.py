@@ -25,10 +25,12 @@ from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, e
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.own_options import is_planned
+from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
 from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
 
@@ -44,6 +46,7 @@ ASSETS: Final = {
     "page.actions.js": "text/javascript",
     "page.charts.js": "text/javascript",
     "page.elements.js": "text/javascript",
+    "page.examples.js": "text/javascript",
     "page.form.js": "text/javascript",
     "page.link.js": "text/javascript",
     "page.services.js": "text/javascript",
@@ -148,6 +151,12 @@ def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
     @route("/swarmproof/form")
     def form() -> Response:
         return _fresh(jsonify(describe_form(environment)))
+
+    @route("/swarmproof/examples")
+    def examples() -> Response:
+        if live.run is None:
+            raise BadRequest("no test has started", 404)
+        return _fresh(jsonify(examples_view(live.run, live.examples(), read_example_logs(live.run), live.start_ns)))
 
     @route("/swarmproof/logs/<int:fault_id>")
     def logs(fault_id: int) -> Response:

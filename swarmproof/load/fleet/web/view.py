@@ -43,6 +43,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "rate": round(live.rate(now_ns), 1),
         "offered": f"{load.rate} {load.rate_counts}/s" if (load := live.info().load).rate else "",
         "failures": failure_rows(live.failures()),
+        "examples_bytes": live.examples_bytes(),
         "series": _series(live, until_s),
         "faults": _faults(live, until_s),
         "unplanned": [

@@ -442,6 +442,9 @@ class LedgerFinalReader(FinalReader):
                 rehearse_reads(self._final_reads(), self._proof, self.phase, journal)
             else:
                 self._poll(self._final_reads())
+            for name, reader in self._readers.items():
+                if reader.listener and reader.listener.mistake:  # the verdict has it only if messages are missing
+                    self.phase.say(f"ledger {name}: {reader.listener.mistake}")
         finally:
             for listener in self._listeners:
                 listener.stop()

@@ -15,8 +15,8 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_secret
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.load.locust_adapter.http_clients.responses import received_body, sent_head
-from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
+from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import (
     LINE_CHARS,
     MAX_IDS,
@@ -47,11 +47,14 @@ class RawExchange:
         self, request_type: Any, name: Any, response: Any = None, exception: Any = None, sent: Any = None
     ) -> None:
         self._method, self._name, self._failure = str(request_type), str(name), exception
-        self._request_id = None
-        if isinstance(exception, RequestFailure):
+        #: As in Locust's table.
+        self.error: str = StatsError("", "", exception).to_name().removeprefix(" : ") if exception else ""
+        self._request_id, self._target = None, self._name
+        if isinstance(exception, DescribedFailure):
             response = exception.received if response is None else response
             sent = exception.sent if sent is None else sent
             self._request_id = exception.request_id
+            self._target = exception.sent_head.split(" ")[1] if exception.sent_head else self._target
         self._response, self._sent = response, sent
         self._is_http = isinstance(response, Response | FastResponse) or hasattr(response, "received_body")
 
@@ -59,18 +62,15 @@ class RawExchange:
     def status(self) -> str:
         if self._is_http:
             return str(self._response.status_code or "")
-        code = getattr(self._failure, "code", None) if isinstance(self._failure, RequestFailure) else None
+        code = getattr(self._failure, "code", None) if isinstance(self._failure, DescribedFailure) else None
         return "" if code is None else str(getattr(code, "name", code))
-
-    @property
-    def error(self) -> str:
-        return StatsError("", "", self._failure).to_name().removeprefix(" : ") if self._failure else ""
 
     def reply(self, chars: int = REPLY_CHARS) -> str | bytes:
         """Return enough of the reply for `safe_text`. Of an HTML page that is longer than `chars`, only its text."""
         response = self._response
         if not self._is_http:
-            return _payload_text(_error_payload(self._failure) or response, chars + MARGIN_BYTES)
+            error = self._failure.error_payload if isinstance(self._failure, DescribedFailure) else None
+            return _payload_text(error or response, chars + MARGIN_BYTES)
         body: bytes = response.received_body() if hasattr(response, "received_body") else received_body(response)
         declared = _CHARSET.search(str((response.headers or {}).get("content-type", "")))
         text = decoded(body, _PAGE_CHARS, declared[1] if declared else "utf-8-sig")
@@ -87,12 +87,13 @@ class RawExchange:
         return [response for response in responses if getattr(response, "request", None) is not None]
 
     def _metadata(self) -> list[tuple[str, str]]:
-        return self._failure.sent_headers if isinstance(self._failure, RequestFailure) else []
+        failure = self._failure
+        return failure.sent_headers or _fields(failure.sent_head) if isinstance(failure, DescribedFailure) else []
 
     def credentials(self) -> Credentials:
         hops = self._hops()
         return Credentials.of_request(
-            [self._name, *(str(hop.request.url) for hop in hops)],
+            [self._target, *(str(hop.request.url) for hop in hops)],
             [pair for hop in hops for pair in (*_request_headers(hop), *_pairs(hop.headers))] or self._metadata(),
             [self._sent, *(hop.request.body for hop in hops)],
         )
@@ -148,8 +149,12 @@ def _request_line(request: Any, credentials: Credentials) -> str:
 def _request_headers(response: Any) -> list[tuple[str, str]]:
     """The head as it was sent also has the cookies, ids and defaults that the client added."""
     head = response.sent_head() if hasattr(response, "sent_head") else sent_head(response)
+    return _fields(head) or _pairs(response.request.headers)
+
+
+def _fields(head: str) -> list[tuple[str, str]]:
     fields = (line.partition(":") for line in head.partition("\r\n\r\n")[0].split("\r\n")[1:] if line)
-    return [(name, value.strip()) for name, _, value in fields] or _pairs(response.request.headers)
+    return [(name, value.strip()) for name, _, value in fields]
 
 
 def _pairs(headers: Any) -> list[tuple[str, str]]:
@@ -158,15 +163,6 @@ def _pairs(headers: Any) -> list[tuple[str, str]]:
 
 def _header_text(value: Any) -> str:
     return value.decode("latin-1") if isinstance(value, bytes) else str(value)
-
-
-def _error_payload(failure: Any) -> Any:
-    if not isinstance(failure, ServerError):
-        return None
-    data = failure.data
-    if data is None or data == failure.message:
-        return failure.message
-    return data if isinstance(data, dict) and "message" in data else {"message": failure.message, "data": data}
 
 
 def _payload_text(payload: Any, chars: int) -> str | bytes:

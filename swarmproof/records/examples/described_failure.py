@@ -1,0 +1,25 @@
+"""What a client attaches to a failure, because Locust's request event has no place for it."""
+
+from typing import Any
+
+
+class DescribedFailure(Exception):
+    """The base of our clients' failures. Apart from `text`, nothing in it is redacted."""
+
+    text: str
+    #: The request's payload, its reply and its id, where the client knows them.
+    sent: Any = None
+    received: Any = None
+    request_id: Any = None
+    #: The HTTP request of a handshake that was refused.
+    sent_head = ""
+
+    @property
+    def sent_headers(self) -> list[tuple[str, str]]:
+        """The request's metadata, in a protocol that has some."""
+        return []
+
+    @property
+    def error_payload(self) -> Any:
+        """The server's message with its details, if the reply was an error."""
+        return None

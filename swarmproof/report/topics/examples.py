@@ -1,0 +1,59 @@
+"""Examples of failures beside the services' log lines, as the report and the live page show them."""
+
+import contextlib
+from collections import defaultdict
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
+from swarmproof.records.examples.logs import ExampleLogs
+from swarmproof.records.examples.selection import words_of
+from swarmproof.records.examples.stored import MAX_EXAMPLES, PRIVATE_EXAMPLES, Example
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.topics.failures import cut
+from swarmproof.report.topics.services import log_text
+
+_TITLE_CHARS: Final = 110
+
+
+def examples_view(run: RunDirectory, examples: Sequence[Example], logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
+    """Return a `note`, and the `groups` of examples with one reason. New groups and examples come last."""
+    groups = defaultdict[object, list[Example]](list)
+    for example in examples:
+        exchange = example.exchange
+        groups[exchange.status, words_of(f"{example.operation} {exchange.error}", 0), words_of(exchange.reply)].append(
+            example
+        )
+    note = f"A run keeps at most {MAX_EXAMPLES} examples." if len(examples) == MAX_EXAMPLES else ""
+    if run.file(PRIVATE_EXAMPLES).exists():
+        note = f"Logs are private, so the examples are only in {PRIVATE_EXAMPLES} in the run directory."
+    return {
+        "note": note,
+        "groups": [
+            {
+                "title": f"{first.operation} {first.exchange.status}".strip(),
+                "reason": cut(first.exchange.reason or first.exchange.error, _TITLE_CHARS),
+                "examples": [_example_view(example, logs, start_ns) for example in (first, *others)],
+            }
+            for first, *others in groups.values()
+        ],
+    }
+
+
+def _example_view(example: Example, logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
+    exchange, when = example.exchange, f"{(example.at_ns - start_ns) / NS_PER_S:.1f} s"
+    with contextlib.suppress(ValueError, OverflowError, OSError):
+        when += f" ({datetime.fromtimestamp(example.time, UTC):%H:%M:%S} UTC)"
+    facts = [
+        ("time", f"{when}, after {example.took_ns / NS_PER_MS:.1f} ms" if example.took_ns else when),
+        ("request", exchange.request),
+        ("status", exchange.status),
+        ("error", exchange.error),
+        *exchange.ids,
+    ]
+    return {
+        "facts": [fact for fact in facts if fact[1]],
+        "reply": exchange.reply,
+        "logs": [(service, log_text(lines, start_ns)) for service, lines in logs.get(example.at_ns, {}).items()],
+    }

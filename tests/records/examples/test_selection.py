@@ -1,0 +1,70 @@
+"""A rare reason is kept among frequent ones, and the examples of a run are bounded."""
+
+import string
+import uuid
+from random import Random
+
+import pytest
+
+from swarmproof.records.clock import read_clock
+from swarmproof.records.examples.exchange import Exchange
+from swarmproof.records.examples.selection import Selection
+from swarmproof.records.examples.stored import MAX_EXAMPLES, Example, read_examples
+from swarmproof.records.examples.writer import ExampleWriter
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.running.watch.log_index import LogIndex
+
+
+def name(random):
+    return "".join(random.choices(string.ascii_letters, k=8))
+
+
+FREQUENT = {
+    "the same": lambda random: ("GET /a", "pool exhausted"),
+    "ids": lambda random: ("GET /a", f"code 1001 trace {uuid.UUID(int=random.getrandbits(128))}"),
+    "numbers": lambda random: ("GET /a", f"wanted {random.randrange(99)} have {random.randrange(99)}"),
+    "names": lambda random: ("GET /a", f"user {name(random)} not found"),
+    "requests": lambda random: (f"GET /{name(random)}", "not found"),
+}
+
+
+@pytest.mark.parametrize("kind", FREQUENT)
+def test_a_late_reason_finds_room(kind):
+    selection, random = Selection(), Random(1)
+    for _ in range(1_000):
+        operation, reply = FREQUENT[kind](random)
+        selection.admits(operation, "500", "status 500", reply)
+    for reply in ("field quantity is required", "field postcode is required", "code 1002 trace 12345678"):
+        assert selection.admits("GET /a", "500", "status 500", reply)
+
+
+def test_a_thousand_workers_fill_one_bounded_file_on_the_masters_clock(tmp_path):
+    run, random, (now_ns, wall_ns) = RunDirectory(tmp_path), Random(1), read_clock()
+    writer = ExampleWriter(run)
+    for worker in range(1_000):
+        common = Example("GET /a", worker, Exchange("GET /a", "500", "pool exhausted"))
+        unique = Example(f"GET /{name(random)}", worker, Exchange("GET /b", "500", name(random)))
+        writer.add([{"reply": 7}, common.to_json(), unique.to_json()], [worker, wall_ns])
+    examples = read_examples(run)
+    assert len(run.file("examples.jsonl").read_text().splitlines()) == len(examples) == MAX_EXAMPLES
+    assert sum(example.operation == "GET /a" for example in examples) == 3
+    assert examples[9].at_ns == now_ns
+
+
+def test_damaged_lines_are_skipped(tmp_path):
+    run = RunDirectory(tmp_path)
+    assert read_examples(run) == []
+    run.file("examples.jsonl").write_bytes(b'[]\n\xff\n{"format": 2}\n{"reply": null}\n')
+    ExampleWriter(run).add([Example("GET /", 1, Exchange("GET /", reply="\x1b")).to_json()], read_clock())
+    assert [example.exchange.reply for example in read_examples(run)] == ["\\x1b"]
+
+
+def test_a_busy_log_is_quoted_around_the_requests_id_or_else_its_time(tmp_path):
+    index = LogIndex(tmp_path / "log")
+    for at_ns, lines in (0, 1), (100, 10_000):
+        index.path.write_text("".join(f"line {number:04}\n" for number in range(lines)))
+        index.mark(at_ns)
+    for ids, wanted in ([], "line 5000"), (["absent", "0777"], "line 0777"):
+        texts = [line.text for line in index.lines_near(50, 40, 200, ids)]
+        assert (len(texts), wanted in texts) == (40, True)
+    assert index.lines_near(150, 140, 200) == []

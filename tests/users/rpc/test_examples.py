@@ -1,0 +1,52 @@
+"""The examples of failed calls and handshakes."""
+
+import uuid
+
+import pytest
+from gevent.pywsgi import WSGIServer
+from locust import constant
+
+from swarmproof import JsonRpcUser
+from swarmproof.load.fleet.recording.exchanges import exchange_of
+from swarmproof.load.fleet.recording.failure_examples import FailureExamples
+from swarmproof.records.recorder import recorder
+from tests.load.in_process import in_process
+
+
+@pytest.mark.parametrize("server", ["ws"], indirect=True)
+@pytest.mark.parametrize("think_s", [0, 1])
+def test_a_failed_call_has_its_reply_without_its_password(server, think_s):
+    with in_process(type("Caller", (JsonRpcUser,), {"wait_time": constant(think_s)}), server.url) as (user, _):
+        user.client.call("echo", [1])
+        user.client.call("raw", [{"error": {"code": 7, "message": "no", "data": "not tulip"}, "password": "tulip"}])
+        error = exchange_of("jsonrpc", "raw", exception=user.client.last_failure)
+        user.client.call("echo", [{"seats": 0}], expect={"seats": 1})
+        wrong = exchange_of("jsonrpc", "echo", exception=user.client.last_failure)
+    assert (error.status, error.reply, error.request_body) == (
+        "7",
+        '{"code": 7, "message": "no", "data": "not ***"}',
+        "",
+    )
+    assert (wrong.reply, list(dict(wrong.ids))) == ('{"seats": 0}', ["id"])
+
+
+def test_a_refused_handshake_has_its_body_without_its_token():
+    def refuse(environ, start_response):
+        start_response("403 Forbidden", [])
+        return [b"no seat for " + environ["QUERY_STRING"].partition("=")[2].encode()]
+
+    server = WSGIServer(("127.0.0.1", 0), refuse, log=None)
+    server.start()
+    url = f"ws://127.0.0.1:{server.server_port}/?token=tulip"
+    with server, in_process(type("Caller", (JsonRpcUser,), {}), url) as (user, _):
+        user.client.connect_deadline_s = 0
+        user.client.call("echo", [1])
+        assert exchange_of("jsonrpc", "echo", exception=user.client.last_failure).reply == "no seat for ***"
+
+
+def test_one_other_reason_is_noticed_among_thousands_with_ids(monkeypatch):
+    monkeypatch.setattr(recorder, "run", True)
+    examples = FailureExamples()
+    for number in range(5_000):
+        examples.add("rpc", "buy", ValueError(f"{'pool exhausted' if number == 4_000 else 'busy'} {uuid.uuid4()}"))
+    assert ["pool exhausted" in record["error"] for record in examples.take()] == [False, False, False, True]
