@@ -1,7 +1,14 @@
 """What went wrong and what to do about it, for code that cannot yet say what that means for the verdict."""
 
 from dataclasses import dataclass
-from typing import NoReturn
+from typing import Final, NoReturn
+
+#: Next steps name this command where the records show no cause. `report.topics.next_steps` adds its arguments.
+TRY: Final = "`swarmproof try`"
+SEE_REQUESTS: Final = f"run {TRY} to see each request with its reply or error"
+SEE_READS: Final = f"run {TRY} to see what the readers and invariants get"
+#: For failures that may need the load or a fault, so that a single user would not repeat them.
+SEE_EXAMPLES: Final = "see the examples of the failures in the report"
 
 
 @dataclass(frozen=True, slots=True)

@@ -129,8 +129,9 @@ def _with_next_steps(findings: Iterable[Finding]) -> Iterator[Finding]:
 def _importance(finding: Finding) -> tuple[int, ...]:
     if finding.effect == VALID:
         return finding.rank, not finding.examined, _ORDER_OF_PASSES.index(finding.question)
-    # Distorted times matter less than another flaw of the test, such as users that never connected.
-    return finding.rank, kind_of(finding.kind).is_minor, _ORDER.index(finding.question), _only_distorts_times(finding)
+    # A slow generator may explain an open recovery or limit, but not that requests, writes or reads never worked.
+    is_lag = _only_distorts_times(finding)
+    return finding.rank, kind_of(finding.kind).is_minor, _ORDER.index(REPLIES if is_lag else finding.question), is_lag
 
 
 def _only_distorts_times(finding: Finding) -> bool:

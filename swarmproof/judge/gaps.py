@@ -61,7 +61,11 @@ def with_record_gaps(check: Assessment, case: Case) -> Assessment:
         check = with_lost_workers(with_replaced_replies(check, case), case.unsalvaged_workers)
         return with_history_damage(check, case.damage)
     if check.name == "protocol" and _affects(case.damage, _REPLIES):
-        return check.reworded(_PARTIAL + check.reason) if check.verdict == INVALID else _with_damage(check)
+        return (
+            check.with_headline(check.headline.with_prefix(_PARTIAL))
+            if check.verdict == INVALID
+            else _with_damage(check)
+        )
     if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)):
         return _with_damage(check)
     return check if check.kind in _INDEPENDENT_OF_RELAY else _with_failed_relay(check, case)
@@ -81,7 +85,7 @@ def _with_failed_relay(check: Assessment, case: Case) -> Assessment:
     if failure is None or check.verdict not in (INVALID, MISSED):
         return check
     details = with_reservation(check.reason, failure.full_text)
-    return doubt_result(check, Finding.of(FAILED_RELAY, UNKNOWN, failure.full_text, details=details))
+    return doubt_result(check, Finding.of(FAILED_RELAY, UNKNOWN, failure.text, failure.next_step, details=details))
 
 
 def with_history_damage(check: Assessment, damage: Collection[str]) -> Assessment:

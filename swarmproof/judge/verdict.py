@@ -121,7 +121,10 @@ class Verdict:
     def decision(self) -> Decision:
         """The five answers, and the findings behind them with their next steps."""
         errors = [harness_error(text, self.harness_kinds.get(text, HARNESS_ERROR)) for text in self.harness_problems]
-        return decide([*errors, *(finding for check in self.assessments for finding in check.all_findings())])
+        findings = [finding for check in self.assessments for finding in check.all_findings()]
+        # A harness problem is only a sentence. The observation of the same event has its diagnosis.
+        steps = {finding.kind: finding.next_step for finding in findings if finding.is_diagnosed}
+        return decide([*(error.with_diagnosis(steps.get(error.kind, "")) for error in errors), *findings])
 
     @property
     def verdict(self) -> str:

@@ -1,6 +1,7 @@
 """junit.xml: one test case per check. Names are stable across runs, because CI servers track cases by name."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
@@ -11,6 +12,7 @@ from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atom
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.stored_verdict import StoredCheck, by_name
 from swarmproof.report.topics.failures import failure_lines
+from swarmproof.report.topics.next_steps import completed
 from swarmproof.report.topics.races import finding_lines, race_of
 from swarmproof.report.wording import encodable
 
@@ -44,6 +46,7 @@ def render_junit(contents: Contents) -> str:
     findings = (
         [found for answer in result.decision.answers.values() for found in answer.findings] if result.decision else []
     )
+    findings = [replace(found, next_step=completed(found.next_step, contents)) for found in findings]
     cases = [(case, _next_steps(check, findings)) for check in checks for case in _with_limits(check)]
     return _render_suite(contents.scenario, cases, _reasons(contents), _seconds(contents))
 

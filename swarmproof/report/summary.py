@@ -21,13 +21,15 @@ from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.kinds import LATE_RECOVERY, NEVER_WORKED, NO_FAILOVER
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
+from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
-from swarmproof.report.topics.losses import kept_text, losses_by_check
+from swarmproof.report.topics.losses import kept_text, known_counts, losses_by_check
+from swarmproof.report.topics.next_steps import completed
 from swarmproof.report.topics.recovery import elections_text, fault_story, injected, recovery_text, recovery_time
 from swarmproof.report.topics.remarks import Remark, remarks_of
 from swarmproof.report.topics.suggestions import suggestion
@@ -128,7 +130,8 @@ class _Writer:
             for question, text in zip(Question, texts, strict=True)
         )
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
-        steps = tuple(map(redact, decision.next_steps or [suggestion(self._contents, decision)]))
+        advice = decision.next_steps or [suggestion(self._contents, decision)]
+        steps = tuple(redact(completed(step, self._contents)) for step in advice)
         remarks = tuple(remarks_of(self._contents, result, untold))
         return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks)
 
@@ -192,8 +195,11 @@ class _Writer:
             text = f"{kept}; the violation is of another kind" if kept else "not counted, but the data is wrong"
             return self._because(text, problem)
         if problem:
-            is_counted = self._stored.losses and not self._stored.losses.at_least
-            return self._because(f"{kept}, but the rest is unknown" if is_counted else "unknown", problem)
+            if self._stored.losses and not self._stored.losses.at_least:
+                return self._because(f"{kept}, but the rest is unknown", problem)
+            is_damaged = any(found.kind == DAMAGED_RECORDS for found in self._answers[TEST].findings)
+            counts = "" if is_damaged else known_counts(self._stored)
+            return "; ".join(filter(None, [self._because("unknown", problem), counts]))
         if answer.value is Value.NOT_ASKED:
             return f"not checked: {answer.sentence}"
         if answer.value is Value.UNKNOWN:

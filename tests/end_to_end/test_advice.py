@@ -91,6 +91,7 @@ TRIALS: Mapping[tuple[str, str], Trial] = {
         {"synchronous_standby_names": "ANY 1 (n1,n2,n3)", "synchronous_commit": "on"},
         seconds=12,
     ),
+    ("postgres", NOT_STORED): replace(POSTGRES_POWER, faults=(RESTART,), then_settings={"synchronous_commit": "on"}),
     ("postgres", NOT_SYNCED): POSTGRES_POWER,
     ("postgres", LOST_UPDATE): Trial(
         options={"workload": "bank"}, then_options={"isolation": "repeatable read"}, claims="", nodes=1, rate=""

@@ -183,7 +183,7 @@ def test_a_loss_in_a_deploy_has_another_next_step_than_one_in_a_restart(tmp_path
     shop, began_ns = Shop(tmp_path), time.monotonic_ns()
     shop.write("a")
     shop.write("b")
-    times = {"requested_ns": began_ns, "healed_ns": time.monotonic_ns()}
+    times = {"requested_ns": began_ns, "healed_ns": time.monotonic_ns() + 10**9}
     append_fault(shop.run, FaultRecord(1, "restart", "app", took_effect=True, deploy=Deploy("app", changes), **times))
     shop.read("a")
     finding = shop.judge().decision.problems[0]

@@ -319,7 +319,9 @@ def test_a_deletion_outside_the_blocks_excuses_one_entry_and_no_pass(shop, are_n
     assert (orders.verdict, orders.lost) == (verdict, lost)
 
 
-@pytest.mark.parametrize(("status", "advice"), [(401, "login"), (500, "application's log"), ("not sent", "host")])
+@pytest.mark.parametrize(
+    ("status", "advice"), [(401, "login"), (500, "swarmproof try"), ("not sent", "swarmproof try")]
+)
 def test_writes_that_all_fail_get_the_advice_for_their_usual_result(shop, status, advice):
     shop.write(["a"], INFO, request="POST /orders -> 422")
     shop.write(["b", "c"], INFO, request=f"POST /orders -> {status}")

@@ -33,7 +33,7 @@ def _definitions(file: Path) -> dict[str, ast.ClassDef | str]:
 
 def _scheme_of(name: str, file: Path, root: Path, seen: set[tuple[Path, str]]) -> str | None:
     """Follow a name in `file` through base classes and the modules below `root`."""
-    if (file, name) in seen:
+    if (file, name) in seen or not file.is_file():  # a class of an installed package is not ours, whatever its name
         return None
     seen.add((file, name))
     first, dot, rest = name.partition(".")

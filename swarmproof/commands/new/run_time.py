@@ -10,7 +10,10 @@ _MAX_IMPORT_DEPTH: Final = 3
 RAMP: Final = "spawn_rate = 5  # users per second"
 WARM_UP: Final = 'warm_up = "5s"  # left out of the figures and thresholds'
 LOGIN_WAIT: Final = 'login_wait = "2m"  # faults wait for on_start, unless no user finishes it for this long'
-ENDS_BY_ITSELF: Final = "# The load ends by itself when the recovery from the last fault is decided."
+ENDS_BY_ITSELF: Final = (
+    "# The load ends by itself when the recovery from the last fault is decided: usually 15 s after the restart,\n"
+    "# but up to 2 minutes later if requests are rare or still fail. A run time fixes the length instead."
+)
 
 
 def timing_lines(locustfile: Path, *, has_fault: bool = True) -> str:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
@@ -57,11 +57,11 @@ def assess(case: "Case") -> Assessment | None:
     lost, dropped, lag_s = load.lost_workers, load.dropped or 0, load.hub_lag_p99_s
     evidence: dict[str, Any] = {"lost_workers": len(lost), "dropped": dropped, "hub_lag_p99_s": lag_s}
     evidence |= load.generator_figures()
-    troubles = list(map(Message, _shortages(case, evidence)))
+    troubles = _shortages(case, evidence)
     if dropped > 0:
         troubles.append(Message(f"the generator dropped {dropped} arrivals that it could not issue in time"))
     if load.rate_counts == TASKS:
-        troubles += map(Message, _of_tasks(case))
+        troubles += _of_tasks(case)
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         troubles.append(
             Message(
@@ -132,17 +132,18 @@ def _some(paths: Sequence[str]) -> str:
     return ", ".join(paths[:_PATHS_NAMED]) + (" and more" if len(paths) > _PATHS_NAMED else "")
 
 
-def _of_tasks(case: "Case") -> Iterator[str]:
-    """Yield a sentence for each way in which the lateness of tasks is missing from the response times."""
+def _of_tasks(case: "Case") -> Iterator[Message]:
+    """Describe each way in which the lateness of tasks is missing from the response times."""
     load = case.info.load
     issued, unissued = load.issued or 0, load.unissued or 0
     length_s = ((load.end_ns or 0) - (load.start_ns or 0)) / 1e9
     if length_s > 0 and unissued > max(2, (issued + (load.dropped or 0) + unissued) / length_s * _MAX_BACKLOG_S):
-        yield f"{grouped(unissued)} tasks were due and had no free user when the load ended"
+        yield Message(f"{grouped(unissued)} tasks were due and had no free user when the load ended")
     if (load.tasks_without_request or 0) >= issued:
-        yield f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
+        text = f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
+        yield Message(text, SEE_REQUESTS, details=text)
     elif case.latency is not None and (late := case.latency.evidence.activity[LATE_UNMEASURED].total()):
-        yield f"{grouped(late)} tasks started late in a user class that reported no request"
+        yield Message(f"{grouped(late)} tasks started late in a user class that reported no request")
 
 
 def _of_workers(load: LoadInfo, ending: Ending) -> Iterator[Observation]:
@@ -172,18 +173,20 @@ def _surplus(load: LoadInfo) -> int:
     return surplus if abs(surplus) > load.due_tolerance else 0
 
 
-def _shortages(case: "Case", evidence: dict[str, Any]) -> list[str]:
-    """Users that could not run, and what this machine did not give to those that did; a sentence each."""
+def _shortages(case: "Case", evidence: dict[str, Any]) -> list[Message]:
+    """Describe the users that could not run, and the resources that this machine ran out of."""
     if case.latency is None:
         return []
     known = case.latency.evidence
-    sentences = []
+    shortages = []
     if known.idle:
         evidence["idle_users"] = dict(known.idle)
         why = "; ".join(list(known.idle)[:_REASONS_NAMED])
-        sentences.append(f"{grouped(known.idle.total())} users never ran ({why})")
+        text = f"{grouped(known.idle.total())} users never ran ({why})"
+        shortages.append(Message(text, "remove that obstacle, or use fewer users", details=text))
     if known.refused:
         evidence["refused_by_this_machine"] = dict(known.refused)
         what = " and ".join(f"{name} {grouped(count)} times" for name, count in known.refused.most_common())
-        sentences.append(f"the load generator ran out of {what}: its users could not run their tasks")
-    return sentences
+        text = f"the load generator ran out of {what}: its users could not run their tasks"
+        shortages.append(Message(text, "raise that limit of the machine, or use fewer users", details=text))
+    return shortages

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.listing import and_more, name_some
-from swarmproof.core.message import Message
+from swarmproof.core.message import TRY, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.connections import describe_connections
@@ -123,7 +123,7 @@ def assess(case: Case) -> Assessment | None:
             finding = Finding.of(NAME, NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests")
             return answer([finding], evidence)
         if unheard and not any(latency.outcomes()):
-            step = "check that the users subscribe; to only hold connections, use listen() and no on_push"
+            step = f"run {TRY} to see what the users send; to only hold connections, use listen() and no on_push"
             finding = Finding.from_message(NAME, UNKNOWN, Message(f"{_NO_REPLY}, and no push arrived", step))
             return answer([finding], evidence)
         why = "events without a response time are not replies" if omitted else "there is no data"

@@ -26,6 +26,7 @@ from swarmproof.judge.counterexamples.losses import (
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.run_info import AdviceInfo, RunInfo, TargetInfo
 
 #: Why writes are gone -> the findings whose advice prevents that, the best first.
@@ -36,6 +37,8 @@ _PREVENTED_AS: Final = {
     NOT_SYNCED: (NOT_SYNCED,),
     OVERWRITTEN: (OVERWRITTEN,),
 }
+#: By kind of fault, the findings whose advice keeps writes through it.
+_SURVIVED_AS: Final = {"kill": (NOT_STORED,), "power": (NOT_SYNCED, NOT_STORED)}
 _CAUSES: Final = {
     LOST_UPDATE: ("Values were read, and written back when others had changed them (lost update).", OVERWRITTEN)
 }
@@ -109,6 +112,15 @@ def explain_behind_application(case: Case, sentence: str) -> dict[str, str] | No
         if explanation := explain_gone(Case(case.history, faults=case.faults, leaders=leaders, facts=facts), sentence):
             found.append(explanation)
     return found[0] if len(found) == 1 else None
+
+
+def explain_crash(case: Case, period: FaultPeriod, sentence: str) -> dict[str, str] | None:
+    """Name the setting that a store lacked when this fault hit it, for writes that an application lost then."""
+    victims = {name for fault in case.faults if FaultPeriod.of(fault) == period for name in fault.members}
+    stores = [target for target in case.info.targets if any(member.name in victims for member in target.members)]
+    of_stores = Case(case.history, faults=case.faults, facts=RunInfo(targets=stores).to_json())
+    explanation = _with_advice(of_stores, sentence, *_SURVIVED_AS.get(period.kind, ()), what="loss in a crash")
+    return explanation if "next_step" in explanation else None
 
 
 def explain_transactions(

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.counterexamples.store_terms import explain_crash
 from swarmproof.judge.finding import LostWrites
 from swarmproof.judge.kinds import LOST_WRITES
 from swarmproof.judge.questions import INVALID
@@ -31,7 +32,7 @@ def with_loss_times(check: Assessment, case: Case) -> Assessment:
     if not (isinstance(lost, int) and isinstance(acknowledged, int)):  # a plugin may have stated anything
         return check
     loss, when = LostWrites(lost, acknowledged, examined.what, writes.is_lower_bound), ""
-    next_step = finding.next_step or ("" if case.fault_periods else _WITHOUT_FAULT)
+    next_step, explanation = finding.next_step, None
     marks = [mark for mark in writes.marks if mark["kind"] in _LOST]
     pause_s = ((examined.to_s or 0) - (examined.from_s or 0)) / max(acknowledged, 1)
     if sum(mark["count"] for mark in marks) == lost and (found := _fault_of(marks, pause_s, case)):
@@ -42,7 +43,12 @@ def with_loss_times(check: Assessment, case: Case) -> Assessment:
             when = f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
         if any(FaultPeriod.of(one) == fault and one.deploy and one.deploy.changes for one in case.faults):
             when, next_step = f" when a new version of {fault.victims} was deployed", next_step or _SAME_DATA
+        elif writes.lacks_stored_entries and not check.explanation:
+            explanation = explain_crash(case, fault, f"{check.reason}.")
+    else:
+        next_step = next_step or _WITHOUT_FAULT
     check = check.with_headline(replace(finding, loss=loss).with_diagnosis(next_step))
+    check = check.with_explanation(explanation) if explanation else check
     if writes.headline_total is None:
         return check
     sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(writes.headline_total)} {loss.what}"

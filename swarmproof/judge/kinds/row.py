@@ -21,8 +21,8 @@ class Kind:
     remedy: str = ""
     #: The next step if a check could not decide.
     remedy_if_unknown: str = ""
-    #: Whether its observations only repeat `remedy`, and so diagnose no cause.
-    has_one_remedy: bool = False
+    #: Whether an outage or a failed load explains it, even if it has a specific next step.
+    is_symptom: bool = False
 
     #: The names in `tolerate` that explain the observation.
     tolerances: tuple[str, ...] = ()

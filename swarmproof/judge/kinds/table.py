@@ -1,10 +1,13 @@
 """The table of all kinds of finding. A new kind is one row here, and the code that detects it.
 
+A remedy must fit every finding of its kind. If the kind does not imply a cause, it says where the evidence is.
+
 `python -m scripts.reference` generates the tables in docs/reference/verdicts.md and unknown.md from it.
 """
 
 from typing import Final
 
+from swarmproof.core.message import SEE_EXAMPLES, SEE_READS, SEE_REQUESTS, TRY
 from swarmproof.judge import kinds
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.kinds.row import Kind
@@ -30,16 +33,17 @@ from swarmproof.records.run.observations import DAMAGED_RECORDS
 _RUN_LONGER: Final = "leave out the run time or raise it, so that the load outlasts the recovery deadline"
 _FIND_OUTAGE: Final = "see in the server's log why it still fails, or raise recovery_within_s if it is only slow"
 _READ_LOG: Final = "see in nodes/NAME/log why the service is down, or raise recovery_within_s if it is only slow"
-_FRESH_READS: Final = "read from the primary and past any cache, or add --tolerate stale"
+_FRESH_READS: Final = "look up those reads in the application's log; if they may be stale, add --tolerate stale"
 _READ_BACK: Final = "see in the server's log why the data could not be read back"
-_WRITE_AND_READ: Final = "make sure that writes succeed, and that every node answers the final reads"
+_WRITE_AND_READ: Final = "see with --details which writes or final reads failed or are missing"
 _DURABLE: Final = "acknowledge a write only after it is committed, synced and replicated"
 _ISOLATE: Final = "raise the isolation level, or set `claims` to what the store promises"
 _TRANSACT: Final = "run longer with more users, so that transactions commit and overlap"
 _EXAMPLE: Final = "look up the operations of the counterexample (--details) in the server's log"
+_WEAKER_CLAIM: Final = "see the counterexample (--details); if the store allows it, set `claims` to what it promises"
 _SIMPLER: Final = "use more keys or fewer users, and write each value only once"
 _COMPARE_LINE: Final = "compare that line of the script with what the server returned"
-_FIX_LINE: Final = "fix that line of the script, or add --tolerate exceptions"
+_FIX_LINE: Final = f"debug that line with {TRY}; if the exception is expected, add --tolerate exceptions"
 
 # The groups of kinds in the column `causes`.
 #: Parts of the load that failed.
@@ -115,7 +119,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "A worker died or was cut off, and did not return",
         effect=UNKNOWN,
-        remedy="check the worker's log, memory and network, and run again",
+        remedy="see in the worker's log why it was lost, and run again",
         causes={kinds.GENERATOR_TROUBLE},
     ),
     services.FAILED_RELAY: Kind(
@@ -147,7 +151,7 @@ KINDS: Final[dict[str, Kind]] = {
     kinds.DUPLICATES: Kind(
         DATA,
         "Whether no write was applied twice",
-        remedy="make retried writes idempotent, as with a unique key",
+        remedy="look up the duplicates (--details) in the server's log; if they were retries, make them idempotent",
         remedy_if_unknown="add a task that reads",
         causes={"linearizability", "sequential"},
     ),
@@ -164,7 +168,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         tolerances=("exits",),
         is_always_listed=True,
-        remedy="see in nodes/NAME/log why it exited, or add --tolerate exits",
+        remedy="see in nodes/NAME/log why it exited; if it is meant to exit, add --tolerate exits",
         causes=_OF_DEATHS,
         stops_all_requests=True,
     ),
@@ -232,7 +236,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "No user could connect",
         effect=UNKNOWN,
-        remedy="check the login, and the scheme (such as tcp:// or ws://), port and path of `host`",
+        remedy=f"run {TRY} to see each connection attempt with its error",
         causes=_OF_FAILURES | _UNPROVEN | {kinds.FAULTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
         stops_all_requests=True,
     ),
@@ -240,7 +244,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "No request of any task succeeded",
         effect=UNKNOWN,
-        remedy="check that the server runs, and compare `host`, the login and the requests with that error",
+        remedy=SEE_REQUESTS,
         causes=_OF_FAILURES | _UNPROVEN | {kinds.FAULTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
     ),
     "liveness": Kind(
@@ -290,7 +294,7 @@ KINDS: Final[dict[str, Kind]] = {
         "A user class tried, and no request of its tasks succeeded",
         effect=UNKNOWN,
         tolerances=(OVERLOAD,),
-        remedy="compare that class's `host`, login and requests with the error",
+        remedy=SEE_REQUESTS,
         names_subjects=True,
         causes={kinds.FAILED_REQUESTS},
     ),
@@ -299,7 +303,7 @@ KINDS: Final[dict[str, Kind]] = {
         "A request name was tried repeatedly and never succeeded, and no `fail_ratio` threshold that was met covers it",
         effect=UNKNOWN,
         tolerances=("failures", OVERLOAD),
-        remedy="make that request succeed, or add --tolerate failures",
+        remedy=f"run {TRY} to see its reply; if it is meant to fail, add --tolerate failures",
         names_subjects=True,
         causes={kinds.FAILED_REQUESTS},
     ),
@@ -308,7 +312,7 @@ KINDS: Final[dict[str, Kind]] = {
         "Over a tenth of a class's users were missing, because they had ended after a failure",
         effect=UNKNOWN,
         tolerances=("early-end",),
-        remedy="fix that failure or let the users retry; if they are meant to stop, add --tolerate early-end",
+        remedy=f"{SEE_EXAMPLES}; if the users are meant to stop, add --tolerate early-end",
         names_subjects=True,
         causes={kinds.FAILED_REQUESTS},
     ),
@@ -325,7 +329,7 @@ KINDS: Final[dict[str, Kind]] = {
         REPLIES,
         "Whether each reply matches its request",
         remedy="compare the wrong reply (--details) with its request in the server's log",
-        remedy_if_unknown="check `host`, the paths and the login against the errors of the failed requests",
+        remedy_if_unknown=SEE_REQUESTS,
         causes={load.ABORTED_LOAD, kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
     ),
     load.ABORTED_LOAD: Kind(
@@ -350,9 +354,9 @@ KINDS: Final[dict[str, Kind]] = {
         "Most writes of a ledger, or all from some point on, were neither acknowledged, refused nor found",
         effect=UNKNOWN,
         tolerances=("indeterminate", "unrecovered", OVERLOAD),
-        remedy="if that is a refusal, list its status in refused= or call ref.refuse()",
+        remedy=f"{SEE_EXAMPLES}; if they are expected, add --tolerate indeterminate",
         causes={UNTESTED_INVARIANTS},
-        has_one_remedy=True,
+        is_symptom=True,
     ),
     HARNESS_ERROR: Kind(
         TEST,
@@ -497,7 +501,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "swarmproof's proxy, network, simulated disk, health probe or watch of a cluster failed",
         effect=UNKNOWN,
-        remedy="check this machine's memory, disk and open files, and run again",
+        remedy="look up that error in the logs in the run's nodes/, and run again",
     ),
     # The locustfile.
     load.SETUP_NOT_REPEATED: Kind(
@@ -627,7 +631,7 @@ KINDS: Final[dict[str, Kind]] = {
         "A ledger has an entry that the ledger it `follows` lacks",
         effect=INVALID,
         tolerances=("orphans",),
-        remedy="start the work only after the write has committed, or add --tolerate orphans",
+        remedy="look up those entries in the application's log; if they are expected, add --tolerate orphans",
     ),
     ledgers.REFUSED_ENTRIES: Kind(
         DATA,
@@ -691,7 +695,7 @@ KINDS: Final[dict[str, Kind]] = {
         "The script made edits or deletions of a kind that had no effect in the proof of a `Resource`",
         effect=UNKNOWN,
         tolerances=("unchecked",),
-        remedy="see why the application does not store them; if that is intended, add --tolerate unchecked",
+        remedy="compare such an edit with a read of its object; to leave them unchecked, add --tolerate unchecked",
     ),
     resources.HIDDEN_OBJECTS: Kind(
         REPLIES,
@@ -714,7 +718,7 @@ KINDS: Final[dict[str, Kind]] = {
         "An invariant held, but the load may have changed nothing",
         effect=UNKNOWN,
         tolerances=("refusals",),
-        remedy="make the script's writes succeed, or add --tolerate refusals",
+        remedy=f"run {TRY} to see the writes' replies; if they are meant to fail, add --tolerate refusals",
     ),
     WORKER_ONLY_STATE: Kind(
         DATA,
@@ -733,7 +737,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "A record file is missing, incomplete, altered or was added after the run",
         effect=UNKNOWN,
-        remedy="check a complete copy of the run directory, or free disk space and run again",
+        remedy="check a complete copy of the run directory, or run again",
     ),
     # The account of the load.
     kinds.FEWER_USERS: Kind(
@@ -766,13 +770,13 @@ KINDS: Final[dict[str, Kind]] = {
     "linearizability": Kind(
         REPLIES,
         "Whether one order in real time explains a key's replies",
-        remedy="read from the leader, or set `claims` to what the store promises",
+        remedy=_WEAKER_CLAIM,
         remedy_if_unknown=_SIMPLER,
     ),
     "sequential": Kind(
         REPLIES,
         "Whether one order explains what each session saw",
-        remedy='read from the leader, or set claims = "no lost writes"',
+        remedy=_WEAKER_CLAIM,
         remedy_if_unknown=_SIMPLER,
     ),
     "values": Kind(
@@ -824,23 +828,23 @@ KINDS: Final[dict[str, Kind]] = {
         DATA,
         "Whether a ledger's final read agrees with its writes",
         remedy="look up the writes that the report lists in the application's log",
-        remedy_if_unknown="run without faults until the writes succeed and the reader finds them",
+        remedy_if_unknown=f"run {TRY} to see the writes, and what the reader returns",
     ),
     kinds.RACE: Kind(
         DATA,
         "Whether concurrent requests to one object of a `Resource` left it correct",
-        remedy_if_unknown="look up the missing object in the application's log, and check that the login lasts",
+        remedy_if_unknown="look up the missing object in the application's log",
     ),
     kinds.INVARIANT: Kind(
         DATA,
         "Whether an `@invariant` held after the load",
-        remedy="make the writes that it covers one transaction, with a lock or a constraint",
-        remedy_if_unknown="run without faults until the invariant's function passes",
+        remedy=f"run {TRY} to see whether it also fails with one user and no fault",
+        remedy_if_unknown=SEE_READS,
     ),
     kinds.UNREAD_DATA: Kind(
         DATA,
         "The data could not be read back completely",
-        remedy_if_unknown="get the final reads to work in a run without faults, and see the server's log",
+        remedy_if_unknown=f"run {TRY} to see whether the reads work without load and faults",
     ),
     kinds.SHARED_KEYS: Kind(
         DATA,
@@ -862,7 +866,7 @@ KINDS: Final[dict[str, Kind]] = {
         LIMITS,
         "Whether the limits were met",
         remedy="see in the report's timeline when it was missed, then fix that or relax the limit",
-        remedy_if_unknown="run longer, and limit only names and figures that the report shows",
+        remedy_if_unknown="see with --details why the figure is unknown, or limit one that the report shows",
     ),
     kinds.RECOVERY_LIMIT: Kind(
         LIMITS,
@@ -896,7 +900,7 @@ KINDS: Final[dict[str, Kind]] = {
     kinds.NOTHING_EXAMINED: Kind(
         TEST,
         "No operation put the claim to the test",
-        remedy_if_unknown="run longer, and make sure that the users' writes and reads succeed",
+        remedy_if_unknown=SEE_REQUESTS,
     ),
     kinds.FAILED_CHECKER: Kind(
         TEST,

@@ -83,4 +83,4 @@ def _as_finding(first: Ruling, *others: Ruling) -> Finding:
     if others and kind.names_subjects:
         sentence += f" ({name_some([ruling.subject for ruling in others])})"
     finding = Finding(kind.question, first.kind, first.subject, first.effect, sentence, first.next_step)
-    return replace(finding, is_diagnosed=bool(first.next_step) and not kind.has_one_remedy)
+    return replace(finding, is_diagnosed=bool(first.next_step) and not kind.is_symptom)

@@ -110,6 +110,8 @@ class LoadInfo(JsonRecord):
 
     # Written when the load starts.
     locustfile: str = ""
+    #: The value of Locust's -f.
+    locustfile_paths: str = ""
     users: float | None = NULL
     spawn_rate: float | None = NULL
     host: str | None = NULL

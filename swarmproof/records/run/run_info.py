@@ -40,6 +40,16 @@ class Origin(JsonRecord):
     classes: Sequence[str] = ()
     passed: Sequence[str] = ()
 
+    def passed_without_outputs(self, *others: str) -> list[str]:
+        """Leave out the options whose files a repetition would overwrite, and those that begin like `others`."""
+        kept, is_omitted = [], False
+        for word in self.passed:
+            if word.startswith("-"):
+                is_omitted = word.startswith(("--csv", "--html", "--json-file", "--logfile", *others))
+            if not is_omitted:
+                kept.append(word)
+        return kept
+
 
 class PlannedTarget(JsonRecord):
     """A `[[target]]` of the stored plan. Its other keys depend on the kind."""
@@ -54,6 +64,8 @@ class PlannedLoad(JsonRecord):
     """The `[load]` of the stored plan."""
 
     locustfile: str = ""
+    host: str | None = NULL
+    options: Mapping[str, Any] = EMPTY
     workers: int = 0
     kubernetes: Mapping[str, Any] | None = NULL
 

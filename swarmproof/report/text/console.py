@@ -35,8 +35,8 @@ from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.deploys import deploy_lines
 from swarmproof.report.topics.ledgers import ledger_lines
 from swarmproof.report.topics.load_account import account_lines
-from swarmproof.report.topics.logs import with_log_path
 from swarmproof.report.topics.metrics import metric_lines
+from swarmproof.report.topics.next_steps import with_log_path
 from swarmproof.report.topics.table import console_table
 from swarmproof.report.wording import encodable, fault_summary
 

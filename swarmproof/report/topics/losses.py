@@ -70,6 +70,25 @@ def _when(check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: 
     return f", {verb} {first if first == last else f'{first} to {last}'} s into the run{fault_period}"
 
 
+def known_counts(verdict: StoredVerdict) -> str:
+    """What is known although the losses are not, such as `116 writes acknowledged (116 found), 191 indeterminate`."""
+    ledgers = [ledger for ledger in verdict.ledgers.values() if not ledger.follows]
+    if not ledgers:
+        return f"{verdict.losses.what}: {count(verdict.losses.acknowledged)}" if verdict.losses else ""
+    parts = [f"{some(sum(ledger.acknowledged or 0 for ledger in ledgers), 'write')} acknowledged"]
+    if all(ledger.acknowledged_found is not None for ledger in ledgers):
+        parts[0] += f" ({count(sum(ledger.acknowledged_found or 0 for ledger in ledgers))} found)"
+    if indeterminate := sum(ledger.indeterminate or 0 for ledger in ledgers):
+        parts.append(f"{count(indeterminate)} indeterminate")
+    if refused := sum(ledger.refused or 0 for ledger in ledgers):
+        parts.append(f"{count(refused)} refused")
+    if deletions := sum(ledger.deletions or 0 for ledger in ledgers):
+        parts.append(some(deletions, "deletion"))
+    if edits := sum(ledger.indeterminate_edits or 0 for ledger in ledgers):
+        parts.append(f"{count(edits)} indeterminate {'edit or deletion' if edits == 1 else 'edits or deletions'}")
+    return ", ".join(parts)
+
+
 def kept_text(verdict: StoredVerdict) -> str:
     """Such as `0 of 145 acknowledged writes`; "" if no check has counted them."""
     if not (losses := verdict.losses):

@@ -26,7 +26,7 @@ from swarmproof.targets.disks import is_disk_failure
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.memory import join, start_or_run
 from swarmproof.targets.runtime.node import Node, State
-from swarmproof.targets.runtime.process import ChildProcess
+from swarmproof.targets.runtime.process import STAY_IN_FOREGROUND, ChildProcess
 from swarmproof.targets.runtime.usage import SCAN_FRESH_S
 
 _POLL_S: Final = 0.5
@@ -58,6 +58,7 @@ class _Exit:
     back_ns: int | None = None
     #: If its restart policy applies after a fault.
     absence: Absence | None = None
+    next_step: str = ""
 
 
 @dataclass(slots=True)
@@ -143,7 +144,7 @@ class _Service:
                 text = f"{name} {one.how} and was restarted"
                 found.append(Observation(RESTART, name, text, one.at_ns, one.back_ns))
             else:
-                found.append(Observation(EXIT, name, in_one_line(one.message), one.at_ns))
+                found.append(Observation(EXIT, name, in_one_line(one.message), one.at_ns, next_step=one.next_step))
         return found
 
 
@@ -234,6 +235,8 @@ class ServiceWatch:
         uptime_s, how = (now_ns - process.started_ns) / NS_PER_S, process.describe_end()
         failed, restarts = process.exit_code != 0, member.recovers
         service.exits.append(_Exit(now_ns, process.starts, uptime_s, failed, how, message, restarts, follows_fault))
+        if isinstance(process, ChildProcess) and process.went_to_background and not follows_fault:
+            service.exits[-1].next_step = STAY_IN_FOREGROUND
         if restarts and any(end.follows_fault for end in service.exits):
             delays = Absence(back_off_s=member.back_off_s or 0.0, start_s=self._start_s(member))
             service.exits[-1].absence = Absence(service=member.name, down_ns=now_ns, has_exited=True) | delays

@@ -13,7 +13,7 @@ from swarmproof.systems.postgres.programs import SERVER
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.store_cluster import Setting
-from swarmproof.targets.stores.advice import LOST_UPDATE, LOST_WRITE, NOT_SYNCED, REPLICA_READ, Advice
+from swarmproof.targets.stores.advice import LOST_UPDATE, LOST_WRITE, NOT_STORED, NOT_SYNCED, REPLICA_READ, Advice
 
 PROGRAM_WITHIN_S: Final = 60.0
 #: With `local` or `off` no commit waits for a replica, whatever else is set.
@@ -37,6 +37,12 @@ class PostgresTarget(PostgresCluster):
             in_force_with=("synchronous_standby_names",),
             given_up_with=(WAITS_FOR_REPLICAS,),
             documented="PostgreSQL documents that asynchronous replication can lose commits in a failover.",
+        ),
+        NOT_STORED: Advice(
+            "synchronous_commit = on",
+            NOTHING_UNSYNCED.page,
+            given_up_with=("synchronous_commit",),
+            documented="PostgreSQL documents that a crash can lose asynchronous commits.",
         ),
         NOT_SYNCED: NOTHING_UNSYNCED,
         LOST_UPDATE: Advice(

@@ -58,7 +58,9 @@ def start_under_keeper(
                 **options,
             )
         order = [os.getpid(), user, command, leaves, redirection]
-        return ProcessTree(root, *(_ask(ours, order) if HAS_KEEPERS else ()))
+        tree = ProcessTree(root, *(_ask(ours, order) if HAS_KEEPERS else ()))
+        tree.listen_to_keeper(ours.detach())
+        return tree
 
 
 class Guard:
@@ -262,5 +264,5 @@ def _ask(keeper: socket.socket, order: object) -> Sequence[int]:
     """The pids of the lower keeper and of the command; none when they ended at once."""
     with contextlib.suppress(OSError):
         keeper.sendall(json.dumps(order).encode() + b"\n")
-        return [int(word) for word in keeper.makefile("rb").readline().split()]
+        return [int(word) for word in keeper.makefile("rb", buffering=0).readline().split()]
     return ()

@@ -15,7 +15,7 @@ Over the socket come a line of JSON, [PARENT_PID, USER or "", COMMAND, LEAVES, R
 lower keeper and of the command. So who looks for the command in a list of processes finds it once. With LEAVES a
 command that ends by itself leaves behind what it has started. REDIRECTS is null, or the arguments of
 `sockets.redirects.Redirector`. The lower keeper serves them: many systems let only an ancestor change a process's
-memory.
+memory. The lower keeper finally sends BACKGROUND if the command exited with code 0 while descendants were running.
 """
 
 import contextlib
@@ -41,6 +41,7 @@ ALLOW_DRAIN, FORBID_DRAIN = signal.SIGUSR1, signal.SIGUSR2
 AWAITED = (signal.SIGCHLD, signal.SIGTERM, ALLOW_DRAIN, FORBID_DRAIN)
 KEPT_BACK = (*AWAITED, signal.SIGINT, signal.SIGHUP)
 DRAIN_S = 5.0
+BACKGROUND = b"&"
 # Between two looks at what is left: SIGKILL takes effect within microseconds, or after a wait for a disk.
 LOOK_AGAIN_S = 0.001
 libc = ctypes.CDLL(None, use_errno=True)
@@ -90,10 +91,9 @@ def main() -> None:
     redirector = _install_redirects(redirects, command) if redirects else None
     child = fork_for(command)
     if child:
-        asker.close()
         if redirector:
             redirector.start()
-        keep(child, began_s, leaves=leaves)
+        keep(child, began_s, leaves=leaves, asker=asker)
     os.setsid()
     asker.sendall(f"{lower} {os.getpid()}\n".encode())  # its group can be signalled from here on
     signal.pthread_sigmask(signal.SIG_SETMASK, before)
@@ -130,7 +130,7 @@ def become_keeper(parent_pid: int) -> None:
         os._exit(1)
 
 
-def keep(child: int, began_s: int, *, leaves: bool) -> NoReturn:
+def keep(child: int, began_s: int, *, leaves: bool, asker: socket.socket | None = None) -> NoReturn:
     """Wait for the end of `child` or for SIGTERM, kill what is left, and end as the child did.
 
     `leaves`: after the end of `child` nothing is killed.
@@ -144,6 +144,9 @@ def keep(child: int, began_s: int, *, leaves: bool) -> NoReturn:
         reap(ended)
     if may_drain and child in ended:
         drain(ended)
+    elif asker and ended.get(child) == 0 and reap(ended):
+        with contextlib.suppress(OSError):
+            os.write(asker.fileno(), BACKGROUND)
     while not (leaves and child in ended) and reap(ended) and kill_children():
         time.sleep(LOOK_AGAIN_S)
     remove_shared_memory(ended, began_s)

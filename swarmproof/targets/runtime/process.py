@@ -32,6 +32,7 @@ QUOTED_CHARS = 500
 TAIL_BYTES = 16 * 1024
 SCAN_BYTES = 1024 * 1024
 LOG_NAME = "log"
+STAY_IN_FOREGROUND = "the command must stay in the foreground: switch off the server's daemon mode, or remove a final &"
 
 #: Entered while a process is started, so that it inherits a namespace.
 Surroundings = Callable[[], contextlib.AbstractContextManager[None]]
@@ -108,6 +109,8 @@ class ChildProcess:
         self.starts = 0
         self.started_ns = 0  # monotonic, of the last start and the last end
         self.ended_ns: int | None = None
+        #: Whether it last exited with code 0 while descendants were running, as a daemon does.
+        self.went_to_background = False
         self._guard = guard
         self.env = env
         self._cwd = cwd
@@ -342,6 +345,7 @@ class ChildProcess:
                 tree.end()  # without a keeper, what it started itself does not stay behind either
             self._guard.release(tree)
             tree.wait()
+            self.went_to_background = tree.went_to_background()
             wanted = self._end_is_wanted
             self.ended_ns = time.monotonic_ns()
             exited.set()
@@ -351,4 +355,8 @@ class ChildProcess:
     def _sentence_about_end(self, verb: str) -> str:
         if verb == "died" and self.exit_code == -signal.SIGKILL:  # its log cannot say why
             return f"{self.name} {verb}: it {self.describe_end()} ({self.log_path})"
-        return f"{self.name} {verb}: it {self.describe_end()}; {describe_log(self.log_path, self.last_lines())}"
+        how = self.describe_end()
+        if self.went_to_background and not self._leaves:
+            how += " and left processes in the background, which were killed"
+            how += "" if verb == "died" else f"; {STAY_IN_FOREGROUND}"  # a failed start has no `next` line
+        return f"{self.name} {verb}: it {how}; {describe_log(self.log_path, self.last_lines())}"

@@ -5,9 +5,10 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Sequence
+import weakref
+from collections.abc import Callable, Sequence
 
-from swarmproof.targets.runtime.keeper import ALLOW_DRAIN, FORBID_DRAIN, Entry, all_processes, entry_of
+from swarmproof.targets.runtime.keeper import ALLOW_DRAIN, BACKGROUND, FORBID_DRAIN, Entry, all_processes, entry_of
 from swarmproof.targets.runtime.usage import UsageMeter
 
 # Stopped, traced, or gone.
@@ -29,6 +30,24 @@ class ProcessTree:
         self._may_drain = False
         entry = entry_of(root.pid)
         self.identity = (root.pid, entry.started if entry else 0)
+        self._from_keeper: tuple[int, Callable[[], object]] | None = None
+
+    def listen_to_keeper(self, descriptor: int) -> None:
+        """Take over the socket on which the keeper reports how the program ended."""
+        os.set_blocking(descriptor, False)
+        self._from_keeper = descriptor, weakref.finalize(self, os.close, descriptor)
+
+    def went_to_background(self) -> bool:
+        """Return whether the program exited with code 0 while descendants ran. Call it once, after `wait`."""
+        if self._from_keeper is None:
+            return False
+        (descriptor, close), self._from_keeper = self._from_keeper, None
+        try:
+            return os.read(descriptor, len(BACKGROUND)) == BACKGROUND
+        except OSError:
+            return False
+        finally:
+            close()
 
     def poll(self) -> int | None:
         return self.root.poll()

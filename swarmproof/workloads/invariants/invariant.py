@@ -271,8 +271,8 @@ class _Evaluation:
 
     def _time_limit(self) -> contextlib.AbstractContextManager[None]:
         deadline = time.monotonic() + self._declared.timeout_s
-        overdue = f"it did not finish within {self._declared.timeout_s:g} s; see timeout="
-        return time_limit(lambda: overdue if time.monotonic() > deadline else "")
+        overdue = f"it did not finish within {self._declared.timeout_s:g} s"
+        return time_limit(lambda: overdue if time.monotonic() > deadline else "", "if it needs longer, raise timeout=")
 
 
 def _unshared(variables: Sequence[str], declared: Invariant) -> list[str]:

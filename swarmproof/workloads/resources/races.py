@@ -143,12 +143,12 @@ class Race:
                     break
                 attempt()
         except Unproved as error:
-            result.problem = Message(str(error))
+            result.problem = error.problem
             if error.reply.method == "GET" and self._proof.shows_absence(error.reply):
                 self._explain_absence(error.reply)
             elif error.reply.method == "POST" and error.reply.status in (400, 404, 409, 422):
-                remedy = "if the script has deleted its parent, name a lasting one with example= or scope="
-                result.problem = Message(str(error), remedy)
+                remedy = "if that reply is about a deleted parent, name a lasting one with example= or scope="
+                result.problem = Message(error.problem.sentence, remedy)
         if result.pairs >= MIN_PAIRS:
             result.busy_pairs = 0
         result.pairs += result.busy_pairs

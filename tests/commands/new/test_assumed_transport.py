@@ -1,8 +1,10 @@
 """`new plan` cannot know whether an RPC server speaks WebSocket, and says so."""
 
+import tomllib
+
 import pytest
 
-from swarmproof.commands.new.plan import warning_for
+from swarmproof.commands.new.plan import plan_text, warning_for
 
 
 @pytest.mark.parametrize(
@@ -18,3 +20,13 @@ def test_only_a_websocket_that_nobody_named_gets_a_warning(tmp_path, base, body,
     locustfile = tmp_path / "locustfile.py"
     locustfile.write_text(f"from swarmproof import {base}\nclass Caller({base}):\n    {body}\n")
     assert bool(warning_for(locustfile, "node server.js 7000", host)) == warns
+
+
+def test_a_class_of_another_package_is_not_taken_for_ours_by_its_name(tmp_path):
+    locustfile = tmp_path / "locustfile.py"
+    locustfile.write_text(
+        "from locust import HttpUser\nfrom locust_plugins.users.socketio import SocketIOUser\n"
+        "class Web(HttpUser): pass\nclass Socket(SocketIOUser): pass\n"
+    )
+    plan = tomllib.loads(plan_text(locustfile, "node server.js 7000", None, tmp_path))
+    assert plan["load"]["host"] == "http://127.0.0.1:7000"

@@ -236,3 +236,15 @@ def test_a_line_is_found_after_megabytes_of_log(child: MakeChild) -> None:
     process = child(["sh", "-c", "yes setup | head -n 500000; echo up; exec sleep 300"])
     process.start()
     assert process.wait_for_line(UP, 30)[0] == "up"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only a keeper sees the descendants")
+@pytest.mark.parametrize(("ending", "is_daemon"), [("exit 0", True), ("exit 3", False), ("kill $!; wait", False)])
+def test_a_server_that_goes_to_the_background_is_recognized_and_ended(
+    child: MakeChild, ending: str, is_daemon: bool
+) -> None:
+    process = child(["sh", "-c", f"setsid sleep 300 & echo $!; {ending}"])
+    process.start()
+    assert process.wait_for_exit(60)
+    assert process.went_to_background == is_daemon
+    assert not Path("/proc", process.log_path.read_text().split()[0]).exists()

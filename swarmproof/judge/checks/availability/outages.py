@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.reconnections import reconnections
@@ -114,7 +114,7 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         step = f"see in the server's log why it fails; if that may be usual, {how_to_decide(case)}"
         pushes = case.outages.requests.latency.rows_in(Role.PUSH)
         if outage.has_ceased and any(impact.outages.get(name) is outage for name in pushes):
-            step = "see in the server's log why it stopped pushing, and check that on_connect subscribes"
+            step = "see in the server's log why it stopped pushing"
         elif outage.has_ceased:
             step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
         return Message(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
@@ -186,7 +186,7 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             message = Message(
                 f"{in_words(name)} had worked, and was then rejected with a 4xx status until the load ended",
                 "if that is intended, as at a rate limit, lower the load or add "
-                f"--tolerate 'unrecovered{{{name}}}'; otherwise check the script's login and data",
+                f"--tolerate 'unrecovered{{{name}}}'; otherwise {SEE_EXAMPLES}",
             )
         elif not incident.has_ended:
             # A later fault has a deadline of its own, so its time does not count.

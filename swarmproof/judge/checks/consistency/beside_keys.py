@@ -8,6 +8,7 @@ from swarmproof.core.registry import PluginError
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of, results_of_events, results_of_run
+from swarmproof.judge.checks.load.nodes import advice_for_failing_nodes
 from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
 from swarmproof.judge.finding import Finding
@@ -17,7 +18,7 @@ from swarmproof.judge.kinds.table import kind_of_check
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, UNKNOWN, plural
 from swarmproof.judge.weighing import doubt_pass
-from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.workloads import SPECS, installed
@@ -95,9 +96,20 @@ def _unless_unread(case: Case, workload: str, check: Assessment) -> Assessment:
     return doubt_pass(check, Finding.of(UNREAD_DATA, UNKNOWN, why)) if why else check
 
 
+def _with_failing_nodes(case: Case, check: Assessment) -> Assessment:
+    """Writes that fail only at some nodes must go to the others. No declaration of the ledger would achieve that."""
+    if not (step := advice_for_failing_nodes(case)):
+        return check
+    advised = (
+        replace(found, next_step=step) if found.kind == STALLED_LEDGER else found for found in check.observations
+    )
+    return replace(check, observations=tuple(advised))
+
+
 def _explained(case: Case, check: Assessment, checker: Checker) -> Assessment:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
     if checker.name == LEDGER:
+        check = _with_failing_nodes(case, check)
         # A failover explains neither races nor duplicates, nor work that is late or was never started.
         is_loss = check.writes.lacks_stored_entries
         return check.with_explanation(explain_behind_application(case, f"{check.reason}.")) if is_loss else check

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from swarmproof.core.message import SEE_REQUESTS
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
@@ -24,7 +25,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, 
 NAME = "linearizability"
 
 _KEYS_NAMED = 3
-_NO_OPERATION = "check the store's address and login against the errors of the failed requests"
+_NO_OPERATION = SEE_REQUESTS
 
 #: Findings that name the fault are shown before those that only say that something is impossible.
 _TELLING = frozenset({ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN})

@@ -82,7 +82,7 @@ def _of_workers(case: Case, workers: Sequence[WorkerLoad]) -> Iterator[Observati
             yield Observation(UNRECORDED_WORKER, worker.name, text)
         elif not worker.is_complete and worker.name not in case.info.load.lost_workers:
             text = f"Locust counted {counted} of the worker {worker.name}, but the records hold {grouped(worker.held)}"
-            step = "check the worker's log, disk and network, and run again"
+            step = "see in the worker's log why its records are incomplete, and run again"
             yield Observation(UNRECORDED_WORKER, worker.name, text, next_step=step)
 
 

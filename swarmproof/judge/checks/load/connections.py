@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import holding_classes, peak_open
@@ -40,7 +41,7 @@ def _of_holding_class(latency: LatencyStore, name: str, account: ClassAccount) -
     attempts = (counts for row, counts in account.requests.items() if latency.evidence.role_of(row) is Role.CONNECT)
     if peak < users and any(counts[FAILED] for counts in attempts):
         text = f"at most {grouped(peak)} of {grouped(users)} {name} users were connected at once"
-        step = "see why the connection attempts failed; raise the server's limit, or use fewer users"
+        step = SEE_EXAMPLES
         yield Observation(NOT_HELD, "", text, next_step=step)
 
 

@@ -7,6 +7,7 @@ from textwrap import shorten
 from typing import Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import TRY
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
@@ -195,4 +196,5 @@ def _is_systematic(failures: int, similar: Sequence[Sequence[int]]) -> bool:
 
 
 def _next_step(name: str) -> str:
-    return f"make {name} succeed; if it is meant to fail, add --tolerate {shlex.quote(f'failures{{{name}}}')}"
+    tolerance = shlex.quote(f"failures{{{name}}}")
+    return f"run {TRY} to see {name} with its reply; if it is meant to fail, add --tolerate {tolerance}"

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import ClassLoad
+from swarmproof.judge.checks.load.account import ClassLoad, classes_of
 from swarmproof.judge.kinds import ABANDONED_NODE
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.detection import RELAPSE_S
@@ -46,6 +46,15 @@ def nodes_of(classes: Sequence[ClassLoad]) -> list[NodeLoad]:
             node.connections += counts[OK]
             node.failed_attempts += counts[FAILED]
     return list(nodes.values())
+
+
+def advice_for_failing_nodes(case: Case) -> str:
+    """Return the next step if all nodes of the host's list but one failed requests without a fault; otherwise ""."""
+    nodes = nodes_of(classes_of(case.latency)) if case.latency and not case.faults else []
+    working = [node.address for node in nodes if node.succeeded and not node.failed]
+    if len(working) != 1 or not any(node.failed for node in nodes):
+        return ""
+    return f"only {working[0]} answered without errors; if it is the leader, define `leader_hint` in the user class"
 
 
 class Nodes:

@@ -20,6 +20,7 @@ def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], 
     options = environment.parsed_options
     return LoadInfo(
         locustfile=scenario_of(options),
+        locustfile_paths=redact_data(str(getattr(options, "locustfile", "") or "")),
         users=options.num_users,
         spawn_rate=options.spawn_rate,
         host=redact_data(environment.host),

@@ -4,7 +4,6 @@ import os
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
 
 from pydantic import TypeAdapter
 
@@ -27,9 +26,6 @@ from swarmproof.running.plan.toml import dump_toml, parse_toml
 from swarmproof.running.search.summary import SUMMARY_JSON
 from swarmproof.running.search.variants import BasePlan, dump, with_changes
 from swarmproof.running.search.violations import violations_of
-
-#: Locust's options that write files. The runs of `shrink` must not overwrite those of the original.
-_OUTPUTS: Final = ("--csv", "--html", "--json-file", "--logfile")
 
 
 @dataclass(frozen=True)
@@ -104,7 +100,7 @@ def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
     ).to_json()
     restored, values = values, with_changes(values, redact_data(dump(written)), ran)
     values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.cwd)
-    launch = {"classes": list(origin.classes), "passed": list(_without_outputs(list(origin.passed)))}
+    launch = {"classes": list(origin.classes), "passed": origin.passed_without_outputs()}
     _refuse_redacted(newly_redacted(restored, values | {"arguments": launch["passed"]}))
     plan = parse_plan(dump_toml(values), RUN_JSON)
     find_locustfiles(plan.load.locustfile, plan.folder_from(None))
@@ -134,14 +130,6 @@ def _refuse_redacted(keys: list[str]) -> None:
             f"the run used a secret in {', '.join(keys)}, which it did not store; name its plan file with --plan, or, "
             "if the secret was on the command line, put it into the plan as {env.NAME} and run that"
         )
-
-
-def _without_outputs(words: list[str]) -> Iterator[str]:
-    is_output = False
-    for word in words:
-        is_output = word.startswith(_OUTPUTS) if word.startswith("-") else is_output
-        if not is_output:
-            yield word
 
 
 def _injections(contents: Contents, base: BasePlan) -> Iterator[tuple[int, FaultSpec]]:

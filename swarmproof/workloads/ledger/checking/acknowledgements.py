@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.protocols.grpc import Code
@@ -23,7 +23,6 @@ from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REF
 _IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
 #: If writes are redirected to more kinds of path than this, the paths have the names of their entries in them.
 _MAX_DESTINATIONS: Final = 3
-_SEE_LOG: Final = "see in the application's log why the writes fail"
 
 #: The server may have confirmed such a write. A fault explains the second group: it breaks off blocks and sessions.
 _UNDECIDED: Final = (records.PARTIAL, records.AMBIGUOUS, records.CONTRADICTED, records.UNOBSERVED)
@@ -43,12 +42,10 @@ def nothing_acknowledged(audit: Audit) -> Iterator[Uncertainty]:
 
 def advice_for(status: int | None, login_variables: Sequence[str] = ()) -> str:
     """Return the next step if all writes got that status, or no response."""
-    if not status:
-        return "check the host, and that the application runs"
     if status in (401, 403, GRPC_OK + Code.UNAUTHENTICATED, GRPC_OK + Code.PERMISSION_DENIED):
         where = f"in {' and '.join(login_variables)}" if login_variables else "of the script"
-        return f"check the login {where}: it may be missing, have expired or lack a permission"
-    return _SEE_LOG if status >= 500 else "compare the request with what the application expects"
+        return f"check the login {where}; {SEE_REQUESTS}"
+    return SEE_REQUESTS
 
 
 def why_unacknowledged(writes: Writes, login_variables: Sequence[str] = ()) -> Message:
@@ -64,9 +61,7 @@ def why_unacknowledged(writes: Writes, login_variables: Sequence[str] = ()) -> M
     usual = writes.trace(endings.index(Counter(endings).most_common(1)[0][0]))
     if not usual.has_failure:  # the script raised
         return Message(f"{text} {usual}")
-    last = usual.attempts[-1]
-    step = _SEE_LOG if last.answer and not last.status else advice_for(last.status, login_variables)
-    return Message(f"{text} {usual}", step)
+    return Message(f"{text} {usual}", advice_for(usual.attempts[-1].status, login_variables))
 
 
 def undecided_writes(audit: Audit) -> Iterator[Uncertainty]:

@@ -14,7 +14,7 @@ from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.histories.ledgers import DECLARE, PROOF
-from swarmproof.workloads.ledger.checking import acknowledgements, doubts
+from swarmproof.workloads.ledger.checking import acknowledgements, declarations, doubts
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.discrepancies import Cause, Conclusion, Uncertainty, conclude
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
@@ -76,6 +76,7 @@ def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Un
     yield from doubts.incomplete_records(audit)
     yield from doubts.of_leader(audit)
     yield from doubts.injected(audit)
+    yield from declarations.refused_deletions(audit)
     yield from doubts.missing_setup(audit)
     yield from doubts.unconfirmed_values(audit)
     yield from acknowledgements.undecided_writes(audit)

@@ -46,6 +46,7 @@ class Cause(IntEnum):
     NOTHING_ACKNOWLEDGED = auto()
     NOT_COMPARABLE = auto()
     INJECTED = auto()
+    REFUSED_DELETION = auto()
     OUTSIDE_EDIT = auto()
     MISSING_SETUP = auto()
     LOST_WORKER = auto()

@@ -32,7 +32,7 @@ def incomplete_records(audit: Audit) -> Iterator[Uncertainty]:
         yield Uncertainty(Cause.LOST_WORKER, Message(f"{plural(len(workers), 'worker')} died with unrecorded writes"))
     if count := int((audit.tally.missing & ~audit.tally.visible).sum()):
         text = f"the reader uses ids, but none was assigned to {plural(count, 'write')} that must exist"
-        yield Uncertainty(Cause.WITHOUT_ID, Message(text))
+        yield Uncertainty(Cause.WITHOUT_ID, Message(text, "call ref.assign(), or have the reader return refs"))
     if not audit.leader and (late := [lost for lost in audit.of(LOST) if lost.step.return_ns >= lost.read.call_ns]):
         text = f"the final read began before the acknowledgement of {plural(len(late), 'missing write')}"
         yield Uncertainty(Cause.EARLY_READ, Message(text), late)

@@ -1,14 +1,12 @@
 """The outcomes that a fault makes indeterminate, and what those that no fault explains say about the run."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 import numpy as np
 
-from swarmproof.core.message import Message
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace, Ending
@@ -25,6 +23,9 @@ _IN_FLIGHT_NS: Final = 1_000_000_000
 
 _CEASED: Final = "it stopped working"
 _MOSTLY_OPEN: Final = "most outcomes are unknown"
+
+#: Returns the next step for blocks that ended like the given one.
+_Adviser = Callable[[BlockTrace], str]
 
 
 def injected_statuses(step: Step, outcome: int, asked: Asked) -> Iterator[int]:
@@ -67,7 +68,7 @@ def outside_faults(writes: Writes, asked: Asked) -> Bools:
     return outside
 
 
-def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> Iterator[Observation]:
+def observations(name: str, writes: Writes, is_found: Bools, asked: Asked, advise: _Adviser) -> Iterator[Observation]:
     """Report the indeterminate writes outside faults, except those that the end of the load cut off."""
     is_indeterminate = np.asarray(writes.outcomes) == INDETERMINATE
     if asked.fault_windows is None or not is_indeterminate.any():
@@ -88,10 +89,10 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked) -> It
     if rows := stalled or np.flatnonzero(ended & outside).tolist():
         acknowledged = grouped(writes.outcomes.count(ACKNOWLEDGED))
         what = f"{plural(len(rows), 'indeterminate write')} beside {acknowledged} acknowledged"
-        yield _unexplained(name, what, writes.trace(rows[0]), problem)
+        yield _unexplained(name, what, writes.trace(rows[0]), problem, advise)
 
 
-def edit_observations(name: str, entries: Entries, asked: Asked) -> Iterator[Observation]:
+def edit_observations(name: str, entries: Entries, asked: Asked, advise: _Adviser) -> Iterator[Observation]:
     """The same for changes and deletions. The block of a killed process has an empty trace."""
     windows, is_open = asked.fault_windows, entries.outcomes == INDETERMINATE
     if windows is None:
@@ -105,15 +106,14 @@ def edit_observations(name: str, entries: Entries, asked: Asked) -> Iterator[Obs
         if steps:
             acknowledged = int((entries.of_kind(kind) & (entries.outcomes == ACKNOWLEDGED)).sum())
             what = f"{plural(len(steps), noun)} beside {grouped(acknowledged)} acknowledged"
-            yield _unexplained(name, what, steps[0].trace, _MOSTLY_OPEN if 2 * len(steps) > total else "")
+            yield _unexplained(name, what, steps[0].trace, _MOSTLY_OPEN if 2 * len(steps) > total else "", advise)
 
 
-def _unexplained(name: str, what: str, example: BlockTrace, problem: str) -> Observation:
+def _unexplained(name: str, what: str, example: BlockTrace, problem: str, advise: _Adviser) -> Observation:
     text = f"no fault explains {what} ({example})".removesuffix(" ()")
     if not problem:
         return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
-    remedy = kind_of(STALLED_LEDGER).remedy
-    return Observation.from_message(STALLED_LEDGER, name, Message(f"{name}: {problem}: {text}", remedy))
+    return Observation(STALLED_LEDGER, name, f"{name}: {problem}: {text}", next_step=advise(example))
 
 
 def _stalled(writes: Writes, futile: Bools, decided: Bools, outside: Bools, asked: Asked) -> list[int]:

@@ -1,11 +1,12 @@
 """Puts an audit and its conclusion into the figures and sentences of an `Assessment`."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import SEE_READS, Message
 from swarmproof.judge.assessment import Assessment, WriteCounts
 from swarmproof.judge.checker import examined_of
 from swarmproof.judge.finding import Finding
@@ -18,6 +19,7 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking import discrepancies as kinds
 from swarmproof.workloads.ledger.checking import evidence, indeterminate
 from swarmproof.workloads.ledger.checking.audit import Audit
+from swarmproof.workloads.ledger.checking.declarations import advice_for_indeterminate
 from swarmproof.workloads.ledger.checking.discrepancies import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, entries
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, ReadProblem, Step
@@ -33,9 +35,6 @@ _NAMES: Final = {
     kinds.REFUSED_EDITS: "refused edit",
 }
 _KEEP_WORK: Final = "keep accepted work durably until it is done, or raise within= if it is only slow"
-_CORRECT_THE_READER: Final = (
-    "correct the reader; it does not run on_start, so any login belongs in login= or on_connect"
-)
 
 
 def assess_ledger(audit: Audit, conclusion: Conclusion) -> Assessment:
@@ -85,7 +84,7 @@ def _undecided(audit: Audit, why: Message) -> Finding:
         return Finding.from_message(LEDGER, UNKNOWN, why, subject=audit.name)
     finding = Finding.from_message(UNREAD_DATA, UNKNOWN, why, subject=ledger.follows or audit.name)
     is_unproved = ledger.read_problem is ReadProblem.PROOF_FAILED and ledger.resource is None
-    return finding.with_diagnosis(_CORRECT_THE_READER) if is_unproved and not finding.is_diagnosed else finding
+    return finding.with_diagnosis(SEE_READS) if is_unproved and not finding.is_diagnosed else finding
 
 
 def _lacks_deferred_work(audit: Audit, conclusion: Conclusion) -> bool:
@@ -249,8 +248,8 @@ def _not_checked(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any])
         yield f"{plural(unseen, 'unacknowledged write')} of {name} without an id{reuse}"
     absent = [] if conclusion.gap else counted.absent_indeterminate.tolist()
     traces = () if audit.ledger.follows else map(audit.writes.trace, absent)
-    if partial := [trace for trace in traces if any(attempt.is_success for attempt in trace.attempts)]:
-        yield f"{plural(len(partial), 'missing write')} of {name}, indeterminate despite a 2xx: {partial[0]}"
+    if halfway := [trace for trace in traces if any(attempt.is_success for attempt in trace.attempts)]:
+        yield f"{plural(len(halfway), 'missing write')} of {name}, indeterminate despite a 2xx: {halfway[0]}"
     ignores_deletions = audit.leader and not audit.edits and audit.how.reconnections is None
     if ignores_deletions and audit.steps.places_of(DELETE).size:
         yield f"{name} for the deleted entries of {audit.ledger.follows}"
@@ -321,7 +320,7 @@ def _edit_observations(audit: Audit, stale: Sequence[kinds.Discrepancy]) -> Iter
             text = f"{name}: {_never_shown(stale, 'edit')}: {example}"
         yield Observation(kind if ledger.reads_may_be_stale else records.STALE_ENTRY_READS, name, text)
     if not audit.leader:
-        yield from indeterminate.edit_observations(name, audit.entries, asked)
+        yield from indeterminate.edit_observations(name, audit.entries, asked, partial(advice_for_indeterminate, audit))
 
 
 def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) -> Iterator[Observation]:
@@ -351,7 +350,9 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
     elif not audit.ledger.follows and facts["acknowledged"]:
         existed = audit.tally.copies > 0
         existed[list(audit.tally.released)] = True
-        yield from indeterminate.observations(name, audit.writes, existed, audit.asked)
+        yield from indeterminate.observations(
+            name, audit.writes, existed, audit.asked, partial(advice_for_indeterminate, audit)
+        )
 
 
 def _late_reads(audit: Audit) -> list[LateRead]:

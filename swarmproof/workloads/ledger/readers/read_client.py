@@ -224,7 +224,7 @@ class ReadClient(requests.Session):
 
 
 @contextlib.contextmanager
-def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
+def time_limit(why_overdue: Callable[[], str], next_step: str = "") -> Iterator[None]:
     """Interrupt the block with ReadError once `why_overdue` returns a reason, even if it never yields to gevent.
 
     The block's connections are an observer's.
@@ -257,7 +257,7 @@ def time_limit(why_overdue: Callable[[], str]) -> Iterator[None]:
                 signal.signal(signal.SIGVTALRM, signal.SIG_IGN)
             watcher.kill()
     except _Overdue as overdue:
-        raise ReadError(str(overdue)) from None
+        raise ReadError(str(overdue), next_step=next_step) from None
     except (SystemExit, gevent.Timeout) as error:  # from the user's code, and no Exception either
         raise ReadError(describe(error)) from None
 

@@ -20,7 +20,8 @@ _LAG_NS: Final = 1_000_000_000
 _AT_FAULT_NS: Final = 100_000_000
 #: Fewer rows can be sorted by chance.
 _ENOUGH_FOR_ORDER: Final = 6
-_ADVICE: Final = "make read= return every page, or use lookup=; if it does return all rows, add complete=True"
+_ADVICE: Final = "make read= return every page, or use lookup="
+_IF_UNPAGED: Final = "; if the list has no pages, the missing writes are lost, and complete=True reports them"
 
 
 class Sample(NamedTuple):
@@ -77,7 +78,8 @@ def suspected_truncation(
     if not has_shifted and _is_cut_at_fault(by_time, missing, periods):
         return None
     if is_end or (is_unordered and is_sampled) or (len(full) + has_shifted > 1 and not has_deletions):
-        return Message(f"no read returned more than {rows} values, which may be one page", _ADVICE)
+        step = _ADVICE if next_page or has_shifted else _ADVICE + _IF_UNPAGED
+        return Message(f"no read returned more than {rows} values, which may be one page", step)
     return None
 
 

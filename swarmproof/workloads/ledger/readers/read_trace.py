@@ -49,7 +49,8 @@ class Trace:
     def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> Message | None:
         if unusual := self.redirects - usual_redirects:
             return Message(
-                f"the reader was redirected to {min(unusual)}, unlike in its proof", "has its session ended?"
+                f"the reader was redirected to {min(unusual)}, unlike in its proof",
+                "see in the application's log why it redirected the reader",
             )
         if is_list and self.last_status >= 400 and self.last_status not in (404, 416):
             return Message(
@@ -59,7 +60,7 @@ class Trace:
 
     def why_repeated(self, duplicates: Sequence[str]) -> Message | None:
         if any(value.encode() in self._repeated_body for value in duplicates):
-            return Message("the reader fetched the same page twice", "does the API number its pages from 1?")
+            return Message("the reader fetched the same page twice", "make the reader ask for each page only once")
         size = self.repeats[0] if self.repeats else 0
         is_regular = all(at == size * page for page, at in enumerate(self.repeats[:-1], 1))
         if duplicates and size > 2 and is_regular and max(2, self.responses - 2) <= len(self.repeats) < self.responses:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
+from swarmproof.core.message import SEE_READS
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.records.histories.entry_values import Values, selected
@@ -157,9 +158,7 @@ class Reader:
                 else:
                     self._count_foreign(value, snapshot)
                 if snapshot.found.get(value, 0) > MAX_REPETITIONS or snapshot.rows > MAX_FOREIGN_ROWS + len(wanted):
-                    raise BrokenReader(
-                        f"read= had not ended after {snapshot.rows} values", next_step="does its paging advance?"
-                    )
+                    raise BrokenReader(f"read= had not ended after {snapshot.rows} values", next_step=SEE_READS)
                 if snapshot.rows <= MAX_SAMPLED_ROWS:
                     snapshot.first_rows.append(value)
                 elif until_found and (snapshot.found or not wanted):
